@@ -206,12 +206,6 @@ troupe_script_tests(Cli cli LABELS cli TESTS Aliases Help Plan)
 
 # Programs and state of earlier releases.
 include(compatibility/programs.cmake)
-troupe_gtest_program(test_aliases FILES compatibility/aliases_test.cpp DEPENDS troupe_data troupe_train troupe_sweep)
-troupe_gtests(test_aliases compatibility)
-troupe_gtest_program(test_api_levels FILES compatibility/release_*_test.cpp DEPENDS troupe_data troupe_train troupe_sweep)
-troupe_gtests(test_api_levels compatibility PREFIX Compatibility.)
-troupe_test(Compatibility.Interface LABELS compatibility cli NEEDS troupe
-            COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/compatibility/interface_test.py)
 troupe_script_tests(Compatibility compatibility ON_CLUSTER LABELS compatibility sweep TESTS Sweeps)
 troupe_test(Compatibility.Samples LABELS compatibility NEEDS troupe compatibility_programs
             COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/compatibility/stored_test.py)

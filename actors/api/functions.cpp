@@ -27,12 +27,12 @@ FunctionOptions& FunctionOptions::env(const std::string& name, const std::string
   return *this;
 }
 
-FunctionOptions& FunctionOptions::bundle(const Gang& group, int index) {
+FunctionOptions& FunctionOptions::bundle(const PlacementGroup& group, int index) {
   seat_ = group.bundle(index).seat();
   return *this;
 }
 
-FunctionOptions& FunctionOptions::bundle(const Gang& group) {
+FunctionOptions& FunctionOptions::bundle(const PlacementGroup& group) {
   seat_ = group.bundle().seat();
   return *this;
 }
@@ -135,8 +135,8 @@ std::unique_ptr<LineageRequest> function_lineage(const FunctionOptions& options,
 void submit_function(Lane& lane, const FunctionOptions& options, Piece* piece) {
   if (piece->may_have_inputs) piece->find_inputs();
   piece->retries = std::max(options.retries(), 0);
-  piece->after_exceptions = options.after_exceptions();
-  if (options.deadline().count() > 0) piece->deadline = limit_after(options.deadline());
+  piece->after_exceptions = options.retry_exceptions();
+  if (options.timeout().count() > 0) piece->deadline = limit_after(options.timeout());
   Inside inside;
   if (FunctionWorker* worker = FunctionWorker::of(current().cell); worker != nullptr && holds(lane))
     return worker->submit(options, piece);

@@ -27,8 +27,9 @@ Bundle& Bundle::resource(const std::string& name, double amount) {
   return *this;
 }
 
-// The state that the copies of a Gang share. In the creating process, the last copy removes the gang.
-struct Gang::Held {
+// The state that the copies of a PlacementGroup share. In the creating process, the last copy removes the
+// gang.
+struct PlacementGroup::Held {
   GangId id;
   bool ends = false;  // Whether the destructor removes the gang.
   // The head's reason for rejecting the gang. Only the control thread accesses it.
@@ -50,20 +51,22 @@ struct Gang::Held {
     if (uses_reservation.exchange(false)) reservation_is_used = false;
   }
 };
-std::atomic<bool> Gang::Held::reservation_is_used{false};
+std::atomic<bool> PlacementGroup::Held::reservation_is_used{false};
 
-Gang::Gang(int count, const Bundle& bundle, const GangOptions& options)
-    : Gang(options.request(), {{bundle.resources(), static_cast<std::uint32_t>(std::max(count, 0))}}) {}
+PlacementGroup::PlacementGroup(int count, const Bundle& bundle, const PlacementGroupOptions& options)
+    : PlacementGroup(options.request(),
+                     {{bundle.resources(), static_cast<std::uint32_t>(std::max(count, 0))}}) {}
 
-Gang::Gang(const std::vector<Bundle>& bundles, const GangOptions& options)
-    : Gang(options.request(), [&] {
+PlacementGroup::PlacementGroup(const std::vector<Bundle>& bundles, const PlacementGroupOptions& options)
+    : PlacementGroup(options.request(), [&] {
         std::vector<std::pair<Resources, std::uint32_t>> all;
         all.reserve(bundles.size());
         for (const Bundle& one : bundles) all.emplace_back(one.resources(), 1);
         return all;
       }()) {}
 
-Gang::Gang(GangRequest request, std::vector<std::pair<Resources, std::uint32_t>> bundles) {
+PlacementGroup::PlacementGroup(GangRequest request,
+                               std::vector<std::pair<Resources, std::uint32_t>> bundles) {
   for (const auto& [resources, count] : bundles) size_ += static_cast<int>(count);
   if (size_ == 0) refuse_gang("a gang needs at least one bundle");
   request.bundles = std::move(bundles);
@@ -98,22 +101,22 @@ Gang::Gang(GangRequest request, std::vector<std::pair<Resources, std::uint32_t>>
   held_ = std::move(held);
 }
 
-void Gang::adopt(GangId id) {
+void PlacementGroup::adopt(GangId id) {
   if (!id) return;
   auto held = std::make_shared<Held>();
   held->id = id;
   held_ = std::move(held);
 }
 
-GangId Gang::id() const { return held_ ? held_->id : GangId{}; }
+GangId PlacementGroup::id() const { return held_ ? held_->id : GangId{}; }
 
-ActorOptions Gang::seat(int bundle) const {
-  if (bundle < 0 || bundle >= size_)
-    refuse_gang(fmt::format("the bundle index must be 0 to {}, got {}", size_ - 1, bundle));
+ActorOptions PlacementGroup::bundle(int index) const {
+  if (index < 0 || index >= size_)
+    refuse_gang(fmt::format("the bundle index must be 0 to {}, got {}", size_ - 1, index));
   ActorOptions options;
-  auto place = static_cast<std::uint32_t>(bundle) + 1;
+  auto place = static_cast<std::uint32_t>(index) + 1;
   if (!held_->seats.empty()) {
-    place = held_->seats[static_cast<std::size_t>(bundle)];
+    place = held_->seats[static_cast<std::size_t>(index)];
   } else if (auto reserved = detail::reservation();
              reserved && reserved->gang == id() && place > reserved->places) {
     place = 0;  // A deserialized copy has lost its mapping, so it uses any bundle.
@@ -122,14 +125,14 @@ ActorOptions Gang::seat(int bundle) const {
   return options;
 }
 
-ActorOptions Gang::seat() const {
+ActorOptions PlacementGroup::bundle() const {
   if (size_ == 0) refuse_gang("this gang has no bundles");
   ActorOptions options;
   options.seat_ = {id(), 0, false};
   return options;
 }
 
-Future<GangUpdate> Gang::next_update(std::optional<std::uint32_t> after) const {
+Future<GangUpdate> PlacementGroup::next_update(std::optional<std::uint32_t> after) const {
   if (!held_) refuse_gang("this gang has no bundles");
   auto ask = [&](Answer<GangUpdate> answer) {
     auto on_update = [refused = held_->refused, answer = std::move(answer)](Result<GangUpdate> found) {
@@ -143,7 +146,7 @@ Future<GangUpdate> Gang::next_update(std::optional<std::uint32_t> after) const {
                                       new detail::TargetState<GangUpdate>(detail::default_lane(), placement));
 }
 
-Future<std::vector<std::string>> Gang::placed() const {
+Future<std::vector<std::string>> PlacementGroup::placed() const {
   return next_update(0).then([held = held_](const GangUpdate& found) {
     if (found.failure) throw_failure(*found.failure);
     if (held->seats.empty()) return found.nodes;
@@ -153,11 +156,11 @@ Future<std::vector<std::string>> Gang::placed() const {
   });
 }
 
-Future<std::string> Gang::waiting() const {
+Future<std::string> PlacementGroup::waiting() const {
   return next_update(std::nullopt).then([](const GangUpdate& found) { return found.waiting; });
 }
 
-void Gang::remove() {
+void PlacementGroup::remove() {
   if (!held_) return;
   if (held_->seats.empty())
     Process::get().remove_gang(id());

@@ -34,9 +34,9 @@ telemetry::Histogram histogram(const std::string& name, const std::string& help,
   return telemetry::Histogram(found(find_series(telemetry::Kind::histogram, name, help, labels, bounds)));
 }
 
-void raise_alarm(const std::string& cause, const std::string& words) {
+void raise_alert(const std::string& cause, const std::string& message) {
   static const std::string process = std::to_string(telemetry::new_arrow());
-  telemetry::post_alert(cause, process, words);
+  telemetry::post_alert(cause, process, message);
 }
 
 void telemetry::show(const std::string& board, const std::string& key, const std::string& json, bool lasts) {

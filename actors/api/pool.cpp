@@ -60,8 +60,8 @@ PoolOwner::~PoolOwner() {
 void PoolReference::submit(const CallOptions& options, Piece* piece) const {
   if (piece->may_have_inputs) piece->find_inputs();
   piece->retries = std::max(options.retries(), 0);
-  piece->after_exceptions = options.after_exceptions();
-  if (options.deadline().count() > 0) piece->deadline = limit_after(options.deadline());
+  piece->after_exceptions = options.retry_exceptions();
+  if (options.timeout().count() > 0) piece->deadline = limit_after(options.timeout());
   run_in_order(lane, [workers = workers, piece] { workers->submit(piece); });
 }
 

@@ -163,13 +163,13 @@ bool ChildProgram::runs(std::chrono::milliseconds limit, const OnOutput& on_outp
   return false;
 }
 
-void ChildProgram::end() { end(state_->grace); }
+void ChildProgram::terminate() { terminate(state_->grace); }
 
-void ChildProgram::end(std::chrono::milliseconds grace) {
+void ChildProgram::terminate(std::chrono::milliseconds grace_period) {
   if (state_->wait_status || state_->kill_at) return;
-  state_->child.signal(grace.count() > 0 ? SIGTERM : SIGKILL);
+  state_->child.signal(grace_period.count() > 0 ? SIGTERM : SIGKILL);
   state_->child.signal(SIGCONT);
-  state_->kill_at = Clock::now() + grace;
+  state_->kill_at = Clock::now() + grace_period;
 }
 
 int ChildProgram::pid() const { return state_->child.pid(); }

@@ -194,9 +194,9 @@ ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer
         Error(ErrorKind::invalid_argument,
               fmt::format("max_restarts must be >= 0, or -1 for unlimited, got {}", options.max_restarts())));
   }
-  if (options.within().count() < 0) {
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        fmt::format("restart_window must be >= 0, got {}ms", options.within().count())));
+  if (options.restart_window().count() < 0) {
+    throw_failure(Error(ErrorKind::invalid_argument, fmt::format("restart_window must be >= 0, got {}ms",
+                                                                 options.restart_window().count())));
   }
   if (options.pinned() && options.isolation() == Isolation::light) {
     throw_failure(Error(ErrorKind::invalid_argument, "light actors share a process, which cannot be pinned"));
@@ -260,7 +260,7 @@ ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer
     request.partitioning = options.partitioning();
     request.partitioning.service = options.name();
   }
-  request.restart_window = options.within().count();
+  request.restart_window = options.restart_window().count();
   request.on_failure = options.on_failure();
   request.owner = owner.value_or(running_actor());
   request.seat = options.seat();

@@ -51,8 +51,8 @@ class RowFlow {
 
 }  // namespace
 
-Rows::Rows(detail::Chain chain, Tokeniser tokenizer, std::uint32_t length, bool pads)
-    : chain_(std::move(chain)), tokeniser_(std::move(tokenizer)), length_(length), pads_(pads) {
+Rows::Rows(detail::Chain chain, Tokenizer tokenizer, std::uint32_t length, bool pads)
+    : chain_(std::move(chain)), tokenizer_(std::move(tokenizer)), length_(length), pads_(pads) {
   if (length == 0) throw_invalid("the row length must be >= 1 token, got 0");
 }
 
@@ -75,7 +75,7 @@ Prepared Rows::build(bool may_use_cache) const {
   const detail::Settings& settings = chain_.settings;
   detail::RecordPipeline pipeline = pipeline_of_texts(chain_);
   std::string key = Hash()
-                        .add(key_of_text_steps(pipeline, tokeniser_.json()))
+                        .add(key_of_text_steps(pipeline, tokenizer_.json()))
                         .add(settings)
                         .add(settings.is_strict)
                         .add(settings.max_dropped_fraction)
@@ -88,9 +88,9 @@ Prepared Rows::build(bool may_use_cache) const {
   if (may_use_cache && settings.aside.empty())
     if (auto cached = dataset_cache.find(key, chain_.places.front())) return *cached;
   BlockCache cache(may_use_cache ? BlockCache::Mode::reuse : BlockCache::Mode::replace);
-  RecordRun run(std::move(pipeline), &cache, tokeniser_.json());
-  RowFlow row_flow(run, {length_, tokeniser_.end(), pads_});
-  RowsWriter writer(length_, tokeniser_.size());
+  RecordRun run(std::move(pipeline), &cache, tokenizer_.json());
+  RowFlow row_flow(run, {length_, tokenizer_.eos_id(), pads_});
+  RowsWriter writer(length_, tokenizer_.size());
   for (RowList rows = row_flow.next(); rows.size() > 0; rows = row_flow.next()) writer.add(rows);
   writer.finish();
   return dataset_cache.add(key, writer.path(), run.history());
@@ -101,8 +101,8 @@ struct Batches::Iterator::State {
     if (rows.is_shuffled_) {
       prepared.emplace(rows.prepare());
     } else {
-      blocks.emplace(pipeline_of_texts(rows.chain_), nullptr, rows.tokeniser_.json());
-      flow.emplace(*blocks, Packer(rows.length_, rows.tokeniser_.end(), rows.pads_));
+      blocks.emplace(pipeline_of_texts(rows.chain_), nullptr, rows.tokenizer_.json());
+      flow.emplace(*blocks, Packer(rows.length_, rows.tokenizer_.eos_id(), rows.pads_));
     }
     rest.length = rows.length_;
   }

@@ -74,11 +74,11 @@ Report Texts::for_each(const std::function<void(std::string_view)>& use) const {
   return run.report();
 }
 
-Tokeniser Texts::learn_tokeniser(std::uint32_t size) const {
-  TokeniserLearner learner;
-  (void)learner.learn(size);  // Rejects an invalid size before the input is read.
+Tokenizer Texts::train_tokenizer(std::uint32_t vocab_size) const {
+  TokenizerTrainer learner;
+  (void)learner.train(vocab_size);  // Rejects an invalid size before the input is read.
   for_each([&](std::string_view text) { learner.add(text); });
-  return learner.learn(size);
+  return learner.train(vocab_size);
 }
 
 }  // namespace troupe::data

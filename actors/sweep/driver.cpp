@@ -73,7 +73,7 @@ std::string node_with_access(const std::string& directory, const std::string& pr
   std::vector<Future<bool>> answers;
   answers.reserve(all.size());
   for (const NodeDescription& node : all)
-    answers.push_back(submit<&sees>(FunctionOptions().cpus(0).node(node.name).retries(0).deadline(10s),
+    answers.push_back(submit<&sees>(FunctionOptions().cpus(0).node(node.name).retries(0).timeout(10s),
                                     journal_of(directory)));
   std::string seeing, blind;
   bool has_silent_node = false;
@@ -109,7 +109,7 @@ Driver::Driver(std::string directory, detail::Launch launch)
       plan_(read_plan(decode_record(source_).source)),
       began_(Clock::now()) {
   ActorOptions options;
-  options.max_restarts(10).within(10min).node(node_with_access(directory_, plan_.needs.node));
+  options.max_restarts(10).restart_window(10min).node(node_with_access(directory_, plan_.needs.node));
   controller_ = spawn<SweepController>(options, directory_);
 }
 
@@ -254,7 +254,7 @@ void Driver::end_controller() {
   (void)ended.get(1min);
 }
 
-Outcome Driver::outcome() {
+Result Driver::outcome() {
   return controller_.with(CallOptions().retries(5)).call<&SweepController::outcome>().get();
 }
 

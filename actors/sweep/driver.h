@@ -31,7 +31,7 @@ class Driver {
   View turn();
   // Waits until the next turn is due: at most 200 ms, and less at the start or when a worker has finished.
   void wait();
-  Outcome outcome();                   // Returns the result of a sweep that is over.
+  Result outcome();                    // Returns the result of a sweep that is over.
   void close(const std::string& why);  // No more trials start, and the running ones stop.
   void end_controller();               // Call it last. This program can then open the sweep again.
   // Asks the running trials to stop, and waits up to their time limit. The sweep can be resumed.

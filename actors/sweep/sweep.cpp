@@ -41,7 +41,7 @@ Value value_of(const Plan& plan, const Assignment& trial, const std::string& nam
 std::string usual_directory() { return "sweeps/" + fs::path(own_executable()).filename().string(); }
 
 // `is_watched` means that `troupe sweep run` handles stop requests, by terminating this program.
-Outcome drive(const std::string& directory, const detail::Launch& launch, bool is_watched) {
+Result drive(const std::string& directory, const detail::Launch& launch, bool is_watched) {
   Driver driver(directory, launch);
   std::vector<std::string> warnings = driver.plan().warnings;
   warnings.push_back(driver.gpu_warning());
@@ -91,7 +91,7 @@ bool Trial::truth(const std::string& name) const {
 
 std::string Trial::text(const std::string& name) const { return show(value_of(plan_, assignment_, name)); }
 
-bool Trial::report(std::int64_t step, const Numbers& values) {
+bool Trial::report(std::int64_t step, const Metrics& values) {
   if (step < 0) throw_invalid("the step of a report must be >= 0, got {}", step);
   link_.report({step, values});
   return link_.directive().kind == Directive::Kind::proceed && !must_end();
@@ -104,7 +104,7 @@ bool Trial::has(const std::string& name) const {
   return find_named(parameters, name) != nullptr;
 }
 
-std::string Trial::folder() const {
+std::string Trial::directory() const {
   std::string out = trial_directory_of(sweep_, assignment_.trial) + "/files";
   fs::create_directories(out);
   return out;
@@ -131,7 +131,7 @@ void run_functions(const Handle<SweepController>& controller, std::uint32_t work
       });
 }
 
-Outcome run(const std::string& text, const std::string& directory, const Launch& launch) {
+Result run(const std::string& text, const std::string& directory, const Launch& launch) {
   std::string path = fs::absolute(directory.empty() ? usual_directory() : directory).string();
   PlanSource source{"the sweep", text, fs::current_path().string(), {}};
   (void)read_plan(source);

@@ -226,10 +226,10 @@ Trainer& Trainer::schedule(Schedule value, std::uint64_t warmup_steps) {
   return *this;
 }
 
-std::vector<std::pair<std::string, std::string>> Outcome::facts() const {
+std::vector<std::pair<std::string, std::string>> Result::metadata() const {
   std::vector<std::pair<std::string, std::string>> out;
   out.emplace_back("steps", std::to_string(step));
-  Numbers numbers = {{"loss", loss}};
+  Metrics numbers = {{"loss", loss}};
   numbers.insert(numbers.end(), evaluation.begin(), evaluation.end());
   for (const auto& [name, value] : numbers) {
     std::array<char, 32> text{};
@@ -239,7 +239,7 @@ std::vector<std::pair<std::string, std::string>> Outcome::facts() const {
   return out;
 }
 
-Outcome Trainer::run(const detail::Recipe& recipe) const {
+Result Trainer::run(const detail::Recipe& recipe) const {
   Settings settings = settings_;
   settings.uses_torch_engine =
       recipe.engine_factory() != nullptr && !has_fixed_shards(settings) && !settings.parameter_servers;

@@ -17,8 +17,8 @@
 #include <utility>
 
 #include "core/base/ids.h"
-#include "troupe/detail/api_level.h"
 #include "troupe/detail/class_features.h"
+#include "troupe/detail/library_abi.h"
 
 namespace troupe {
 
@@ -150,9 +150,9 @@ enum class ReduceOp : std::uint8_t;
 // list.
 //
 // Only GCC can specialize a template through a using-declaration, and only from outside namespace troupe.
-// With another compiler, below API level 3, or with TROUPE_ACTOR_IN_NAMESPACE defined, write ::Name for a
-// class that shares its name with one of Troupe's.
-#if defined(__GNUC__) && !defined(__clang__) && TROUPE_API_LEVEL >= 3 && !defined(TROUPE_ACTOR_IN_NAMESPACE)
+// With another compiler, or with TROUPE_ACTOR_IN_NAMESPACE defined, write ::Name for a class that
+// shares its name with one of Troupe's.
+#if defined(__GNUC__) && !defined(__clang__) && !defined(TROUPE_ACTOR_IN_NAMESPACE)
 namespace troupe_descriptions {
 using troupe::ActorCallback;
 using troupe::ActorId;
@@ -195,19 +195,3 @@ template <class T>
 inline constexpr bool is_described = !std::is_same_v<std::remove_const_t<decltype(actor<T>)>, NotDescribed>;
 
 }  // namespace troupe
-
-#if TROUPE_API_LEVEL < 2
-// A structured binding names the two members that a description had in release 0.1.
-namespace troupe {
-template <std::size_t Index, class... A>
-constexpr auto get(const Description<A...>& description) {
-  return std::get<Index>(std::pair(description.name, description.concurrency));
-}
-}  // namespace troupe
-
-template <class... A>
-struct std::tuple_size<troupe::Description<A...>> : std::integral_constant<std::size_t, 2> {};
-template <std::size_t Index, class... A>
-struct std::tuple_element<Index, troupe::Description<A...>>
-    : std::tuple_element<Index, std::pair<const char*, int>> {};
-#endif

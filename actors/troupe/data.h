@@ -28,9 +28,6 @@
 #include "troupe/tensor.h"
 #include "troupe/tokenizer.h"
 
-// This include must be the last.
-#include "troupe/detail/hide_aliases.h"
-
 namespace troupe::data {
 
 struct BrokenRecord {
@@ -139,7 +136,6 @@ class ReadOptions {
     settings_.aside = std::move(path);
     return *this;
   }
-  ReadOptions& aside(std::string path) { return bad_records_path(std::move(path)); }  // An alias.
   // Sets the CPUs that each block reserves (default: 1). With 2 or more, that many threads share the block
   // and call the map and filter functions concurrently.
   ReadOptions& cpus(double value) {
@@ -223,7 +219,7 @@ class Rows {
   Prepared build(bool may_use_cache) const;
   friend class Batches;
   detail::Chain chain_;
-  Tokenizer tokeniser_;
+  Tokenizer tokenizer_;
   std::uint32_t length_ = 0;
   bool pads_ = false, is_shuffled_ = false;
   std::uint64_t seed_ = 0;
@@ -263,15 +259,15 @@ class Batches {
 class Tokens {
  public:
   Tokens(detail::Chain chain, Tokenizer tokenizer)
-      : chain_(std::move(chain)), tokeniser_(std::move(tokenizer)) {}
+      : chain_(std::move(chain)), tokenizer_(std::move(tokenizer)) {}
   // Concatenates the texts, each followed by eos_id(). The last row holds the remainder.
-  Rows pack(std::uint32_t length) const { return {chain_, tokeniser_, length, false}; }
+  Rows pack(std::uint32_t length) const { return {chain_, tokenizer_, length, false}; }
   // Starts each text in a new row, and pads with eos_id().
-  Rows pad(std::uint32_t length) const { return {chain_, tokeniser_, length, true}; }
+  Rows pad(std::uint32_t length) const { return {chain_, tokenizer_, length, true}; }
 
  private:
   detail::Chain chain_;
-  Tokenizer tokeniser_;
+  Tokenizer tokenizer_;
 };
 
 // A dataset with one text per record.
@@ -316,14 +312,9 @@ class Texts {
 
   Tokens tokenize(const Tokenizer& tokenizer) const { return {chain_, tokenizer}; }
   // Trains a tokenizer with at most `vocab_size` tokens.
-  Tokenizer train_tokenizer(std::uint32_t vocab_size) const { return learn_tokeniser(vocab_size); }
+  Tokenizer train_tokenizer(std::uint32_t vocab_size) const;
   // Calls a function in this process for each text, in order.
   Report for_each(const std::function<void(std::string_view)>& use) const;
-
-  // Aliases; see docs/reference/aliases.md.
-  Texts normalise() const { return normalize(); }
-  Tokens tokenise(const Tokenizer& tokenizer) const { return tokenize(tokenizer); }
-  Tokenizer learn_tokeniser(std::uint32_t size) const;
 
  private:
   Texts with(detail::Step step) const;
@@ -341,12 +332,3 @@ requires std::is_convertible_v<Path, std::string> Texts read(const Path& path,
 }
 
 }  // namespace troupe::data
-
-#include "troupe/detail/restore_aliases.h"
-
-#if TROUPE_API_LEVEL < 3
-#include "troupe/detail/older_bindings.h"
-TROUPE_OLDER_BINDINGS(troupe::data, Report, 8, x.bytes, x.all_bytes, x.records, x.filtered, x.duplicates,
-                      x.broken, x.tokens, x.examples, x.skipped_files, x.damaged_files, x.steps,
-                      x.cached_blocks)
-#endif

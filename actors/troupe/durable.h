@@ -26,7 +26,7 @@
 
 #include "core/cluster/durability.h"
 #include "core/codec/archive.h"
-#include "troupe/detail/api_level.h"
+#include "troupe/detail/library_abi.h"
 
 namespace troupe {
 
@@ -37,32 +37,29 @@ concept Savable = requires(const T& saved, T& loaded, Writer& to, Reader& from) 
 };
 
 // Where the journal lies.
-class JournalPlace {
+class JournalLocation {
  public:
   // Files of the node agent: survives the worker; the actor is made again on the same node. The default.
-  static JournalPlace node() { return JournalPlace(Durability::Place::node); }
+  static JournalLocation node() { return JournalLocation(Durability::Place::node); }
   // A folder that all nodes see, such as one on NFS: survives the loss of a node.
-  static JournalPlace shared(std::string folder) {
-    JournalPlace place(Durability::Place::shared);
+  static JournalLocation shared(std::string folder) {
+    JournalLocation place(Durability::Place::shared);
     place.path_ = std::move(folder);
     return place;
   }
   // The head's Redis: survives the loss of a node; slower.
-  static JournalPlace store() { return JournalPlace(Durability::Place::store); }
+  static JournalLocation store() { return JournalLocation(Durability::Place::store); }
 
  private:
   friend class Durable;
-  explicit JournalPlace(Durability::Place place) : place_(place) {}
+  explicit JournalLocation(Durability::Place place) : place_(place) {}
   Durability::Place place_;
   std::string path_;
 };
-#if TROUPE_API_LEVEL >= 3
-using JournalLocation = JournalPlace;
-#endif
 
 class Durable {
  public:
-  Durable& journal(JournalPlace place) {
+  Durable& journal(JournalLocation place) {
     plan_.place = place.place_;
     plan_.path = std::move(place.path_);
     return *this;

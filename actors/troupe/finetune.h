@@ -159,7 +159,7 @@ train::SequenceCostModel estimate_sequence_costs(const ModelSpec& spec, const tr
 struct Backend {
   std::string version;
   bool has_cuda = false;
-  std::function<train::Outcome(const train::Trainer&, const ModelSpec&)> train;
+  std::function<train::Result(const train::Trainer&, const ModelSpec&)> train;
 };
 
 Result run(const Config& config, const Backend& backend, const RunOptions& options = {});

@@ -35,7 +35,7 @@
 
 namespace troupe {
 
-class Gang;
+class PlacementGroup;
 
 class FunctionOptions {
  public:
@@ -53,22 +53,20 @@ class FunctionOptions {
   // worker process.
   FunctionOptions& env(const std::string& name, const std::string& value);
   // Takes the resources from one bundle of a placement group, or from any of its bundles (default: no group).
-  FunctionOptions& bundle(const Gang& group, int index);
-  FunctionOptions& bundle(const Gang& group);
+  FunctionOptions& bundle(const PlacementGroup& group, int index);
+  FunctionOptions& bundle(const PlacementGroup& group);
   // Sets the max retries after a process or node dies. 0 is at most once, and -1 is unlimited (default: 3).
   FunctionOptions& retries(int n) {
     retries_ = n < 0 ? std::numeric_limits<int>::max() : n;
     return *this;
   }
   // Also retries when the function throws (default: off).
-  FunctionOptions& retry_exceptions(bool value = true) { return after_exceptions(value); }
-  FunctionOptions& after_exceptions(bool value = true) {
+  FunctionOptions& retry_exceptions(bool value = true) {
     after_exceptions_ = value;
     return *this;
   }
   // Fails with DeadlineExceeded this long after it was submitted. Default: none.
-  FunctionOptions& timeout(std::chrono::nanoseconds value) { return deadline(value); }
-  FunctionOptions& deadline(std::chrono::nanoseconds value) {
+  FunctionOptions& timeout(std::chrono::nanoseconds value) {
     deadline_ = std::max(value, std::chrono::nanoseconds(1));
     return *this;
   }
@@ -79,9 +77,7 @@ class FunctionOptions {
   const std::vector<std::string>& env() const { return variables_; }  // The entries are NAME=value.
   int retries() const { return retries_; }
   bool retry_exceptions() const { return after_exceptions_; }
-  bool after_exceptions() const { return after_exceptions_; }
   std::chrono::nanoseconds timeout() const { return deadline_; }
-  std::chrono::nanoseconds deadline() const { return deadline_; }
 
  private:
   std::optional<Resources> resources_;  // The default is one CPU.

@@ -28,9 +28,6 @@
 #include "troupe/future.h"
 #include "troupe/options.h"
 
-// This include must be the last.
-#include "troupe/detail/hide_aliases.h"
-
 namespace troupe {
 
 // The resources of one bundle, from which its actors take theirs. An actor that requests no GPU sees all GPUs
@@ -48,74 +45,74 @@ class Bundle {
   Resources resources_;
 };
 
-class GangOptions {
+class PlacementGroupOptions {
  public:
   // Uses as few nodes as possible. This is the default.
-  GangOptions& pack() { return strategy(GangRequest::Strategy::pack); }
+  PlacementGroupOptions& pack() { return strategy(GangRequest::Strategy::pack); }
   // Uses as many nodes as possible.
-  GangOptions& spread() { return strategy(GangRequest::Strategy::spread); }
+  PlacementGroupOptions& spread() { return strategy(GangRequest::Strategy::spread); }
   // Requires all bundles to be on one node.
-  GangOptions& strict_pack() { return strategy(GangRequest::Strategy::strict_pack); }
+  PlacementGroupOptions& strict_pack() { return strategy(GangRequest::Strategy::strict_pack); }
   // Requires a different node for each bundle.
-  GangOptions& strict_spread() { return strategy(GangRequest::Strategy::strict_spread); }
+  PlacementGroupOptions& strict_spread() { return strategy(GangRequest::Strategy::strict_spread); }
 
   // Requires all bundles to be in one domain of a topology level, such as "rack" (docs/concepts/topology.md).
-  GangOptions& require_topology(std::string level) {
+  PlacementGroupOptions& require_topology(std::string level) {
     request_.topology.required = std::move(level);
     return *this;
   }
   // Uses as few domains of that level as possible. Once the group is next in line, it waits up to `wait` for
   // as few domains as it would need on an idle cluster.
-  GangOptions& prefer_topology(std::string level, std::chrono::milliseconds wait = {}) {
+  PlacementGroupOptions& prefer_topology(std::string level, std::chrono::milliseconds wait = {}) {
     request_.topology.preferred = std::move(level);
     request_.topology.wait_ms = wait.count();
     return *this;
   }
   // Keeps the bundles off this node. It can be called for several nodes.
-  GangOptions& exclude_node(std::string name) {
+  PlacementGroupOptions& exclude_node(std::string name) {
     request_.excluded_nodes.push_back(std::move(name));
     return *this;
   }
 
   // Sets the queue (default: the job's queue).
-  GangOptions& queue(std::string name) {
+  PlacementGroupOptions& queue(std::string name) {
     request_.queue = std::move(name);
     return *this;
   }
   // Sets the priority within the queue. Higher values are scheduled first (default: 0).
-  GangOptions& priority(int value) {
+  PlacementGroupOptions& priority(int value) {
     request_.priority = value;
     return *this;
   }
   // Estimates the run time, which lets the scheduler backfill short groups (default: unknown).
-  GangOptions& estimate(std::chrono::milliseconds value) {
+  PlacementGroupOptions& estimate(std::chrono::milliseconds value) {
     request_.estimate_ms = value.count();
     return *this;
   }
   // Allows higher-priority work to preempt the group (default: not preemptible). Its actors get the grace
   // period to save their work; see on_preempt(). They restart when the group is scheduled again, if their
   // options allow it.
-  GangOptions& preemptible(std::chrono::milliseconds grace_period) {
+  PlacementGroupOptions& preemptible(std::chrono::milliseconds grace_period) {
     request_.notice_ms = grace_period.count();
     return *this;
   }
   // Sets a cluster-wide name. Creation fails with AlreadyExists if the name is taken (default: none).
-  GangOptions& name(std::string value) {
+  PlacementGroupOptions& name(std::string value) {
     request_.name = std::move(value);
     return *this;
   }
   // Returns the existing group with that name, if there is one.
-  GangOptions& get_or_create(bool value = true) {
+  PlacementGroupOptions& get_or_create(bool value = true) {
     request_.get_or_create = value;
     return *this;
   }
   // Keeps the group until remove() is called.
-  GangOptions& detached(bool value = true) {
+  PlacementGroupOptions& detached(bool value = true) {
     request_.detached = value;
     return *this;
   }
   // Keeps the group until all actors that were spawned into it have exited.
-  GangOptions& ends_with_actors(bool value = true) {
+  PlacementGroupOptions& ends_with_actors(bool value = true) {
     request_.detached = request_.ends_with_actors = value;
     return *this;
   }
@@ -123,29 +120,25 @@ class GangOptions {
   const GangRequest& request() const { return request_; }
 
  private:
-  GangOptions& strategy(GangRequest::Strategy value) {
+  PlacementGroupOptions& strategy(GangRequest::Strategy value) {
     request_.strategy = value;
     return *this;
   }
   GangRequest request_;
 };
 
-class Gang {
+class PlacementGroup {
  public:
-  Gang() = default;  // Refers to no group.
-  Gang(int count, const Bundle& bundle, const GangOptions& options = {});
-  explicit Gang(const std::vector<Bundle>& bundles, const GangOptions& options = {});
+  PlacementGroup() = default;  // Refers to no group.
+  PlacementGroup(int count, const Bundle& bundle, const PlacementGroupOptions& options = {});
+  explicit PlacementGroup(const std::vector<Bundle>& bundles, const PlacementGroupOptions& options = {});
 
   int size() const { return size_; }  // Returns the number of bundles.
   GangId id() const;
 
   // Returns the options for an actor in the given bundle, or in any bundle with enough free resources.
-  ActorOptions bundle(int index) const { return seat(index); }
-  ActorOptions bundle() const { return seat(); }
-
-  // Aliases of bundle().
-  ActorOptions seat(int bundle) const;
-  ActorOptions seat() const;
+  ActorOptions bundle(int index) const;
+  ActorOptions bundle() const;
 
   // Resolves to the node name of each bundle once the group is scheduled. It fails with InvalidArgument or
   // AlreadyExists for an invalid request, and with Infeasible if the current nodes could never hold the
@@ -155,6 +148,8 @@ class Gang {
   Future<std::string> waiting() const;
   void remove();
 
+  // Stored snapshots and journals identify the type by this text.
+  static std::string structure() { return "troupe::Gang"; }
   template <class A>
   void save(A& archive) const {
     archive(id().value, size_);
@@ -168,20 +163,16 @@ class Gang {
 
  private:
   struct Held;
-  Gang(GangRequest request, std::vector<std::pair<Resources, std::uint32_t>> bundles);
+  PlacementGroup(GangRequest request, std::vector<std::pair<Resources, std::uint32_t>> bundles);
   void adopt(GangId id);
   Future<GangUpdate> next_update(std::optional<std::uint32_t> after) const;
   std::shared_ptr<const Held> held_;
   int size_ = 0;
 };
 
-using PlacementGroup = Gang;
-using PlacementGroupOptions = GangOptions;
-
-bool has_reserved_places();  // An alias of has_reserved_bundles().
 // Returns whether this program runs in a submitted job with a reservation (`troupe job submit --nodes 4`).
 // Its actors use that reservation first, without a PlacementGroup. Thread-safe.
-inline bool has_reserved_bundles() { return has_reserved_places(); }
+bool has_reserved_bundles();
 
 // Registers a handler that saves work before a preemption or node drain. It receives the remaining grace
 // period. An actor exits when the handler returns, and restarts elsewhere if its options allow it. In a
@@ -190,5 +181,3 @@ inline bool has_reserved_bundles() { return has_reserved_places(); }
 void on_preempt(std::function<void(std::chrono::milliseconds left)> handler);
 
 }  // namespace troupe
-
-#include "troupe/detail/restore_aliases.h"

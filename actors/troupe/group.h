@@ -49,11 +49,9 @@ class GroupOptions {
   // works as they do. Default: no.
   GroupOptions& with_program(bool value = true) { return with_program_ = value, *this; }
   // How long join() and reform() wait for the others; default 30 s.
-  GroupOptions& join_timeout(std::chrono::milliseconds value) { return patience(value); }
-  GroupOptions& patience(std::chrono::milliseconds value) { return patience_ = value, *this; }
+  GroupOptions& join_timeout(std::chrono::milliseconds value) { return patience_ = value, *this; }
   // Of each operation; default 5 minutes.
-  GroupOptions& timeout(std::chrono::milliseconds value) { return deadline(value); }
-  GroupOptions& deadline(std::chrono::milliseconds value) { return deadline_ = value, *this; }
+  GroupOptions& timeout(std::chrono::milliseconds value) { return deadline_ = value, *this; }
 
  private:
   friend class Group;

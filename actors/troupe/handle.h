@@ -109,7 +109,7 @@ template <class R>
 Future<R> call_until_done(const std::shared_ptr<ActorRef>& actor, CallRequest request,
                           const CallOptions& options, Writer args) {
   request.retries = options.retries();
-  if (options.deadline().count() > 0) request.deadline = limit_after(options.deadline());
+  if (options.timeout().count() > 0) request.deadline = limit_after(options.timeout());
   auto all = std::make_shared<Repeated<R>>(actor, request, options.retries(), std::move(args));
   auto future = all->future();
   all->call();
@@ -204,7 +204,7 @@ class Handle {
     detail::submit(detail::calling_lane(), actor_, source, request, nullptr);
   }
 
-  // handle.with(CallOptions().deadline(2s).retries(3)).call<&T::method>(…); may be kept for all calls that
+  // handle.with(CallOptions().timeout(2s).retries(3)).call<&T::method>(…); may be kept for all calls that
   // are to be made so.
   class Bound {
    public:
@@ -333,7 +333,7 @@ class Handle {
       if (options.recompute() > 0) return call_recomputed<M, Value>(options, std::move(values));
     }
     if constexpr (kMayRepeat) {
-      if (options.after_exceptions() && options.retries() > 0) {
+      if (options.retry_exceptions() && options.retries() > 0) {
         Writer args;
         detail::encode_tuple(args, values);
         return detail::call_until_done<Value>(actor_, request_of<M>(), options, std::move(args));
@@ -342,7 +342,7 @@ class Handle {
     Source source(std::move(values));
     CallRequest request = request_of<M>();
     request.retries = options.retries();
-    if (options.deadline().count() > 0) request.deadline = detail::limit_after(options.deadline());
+    if (options.timeout().count() > 0) request.deadline = detail::limit_after(options.timeout());
     Lane& lane = detail::calling_lane();
     if constexpr (Outcome::streams) {
       request.credit = kStreamWindow;

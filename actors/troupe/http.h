@@ -9,11 +9,4 @@
 #pragma once
 
 #include "core/http/server.h"
-#include "troupe/detail/api_level.h"
-
-#if TROUPE_API_LEVEL < 3
-#include "troupe/detail/older_bindings.h"
-TROUPE_OLDER_BINDINGS(troupe, HttpOptions, 11, x.host, x.port, x.threads, x.key, x.certificate,
-                      x.certificate_key, x.access_log, x.limits, x.connections, x.idle, x.patience,
-                      x.format_error)
-#endif
+#include "troupe/detail/library_abi.h"

@@ -80,9 +80,8 @@ telemetry::Histogram histogram(const std::string& name, const std::string& help 
 // Records a timeline span that lasts until the result is destroyed.
 inline telemetry::Span span(std::string_view name) { return {name, "own"}; }
 
-void raise_alarm(const std::string& cause, const std::string& words);  // An alias of raise_alert().
 // Shows an alert in `troupe status` and on the dashboard until it is raised again with an empty message or
 // this process exits. `cause` is one word, and becomes the label of the metric `troupe_alarms`.
-inline void raise_alert(const std::string& cause, const std::string& message) { raise_alarm(cause, message); }
+void raise_alert(const std::string& cause, const std::string& message);
 
 }  // namespace troupe

@@ -69,8 +69,7 @@ class ActorOptions {
   // How often it is made again after its process or node died; -1: without limit. Default: 0; durable: -1.
   ActorOptions& max_restarts(int value);
   // Only restarts in any span of this length count against max_restarts. Default: all of the actor's life.
-  ActorOptions& restart_window(std::chrono::milliseconds value) { return within(value); }
-  ActorOptions& within(std::chrono::milliseconds value) { return restart_window_ = value, *this; }
+  ActorOptions& restart_window(std::chrono::milliseconds value) { return restart_window_ = value, *this; }
   // Told when the actor is dead for good and was not told to end: troupe/supervision.h. It runs where the
   // spawner does. Default: the owner's own handler.
   ActorOptions& on_failure(FailureHandler handler);
@@ -88,7 +87,6 @@ class ActorOptions {
   const std::optional<Durability>& durability() const { return durability_; }
   const KeyPartitioning& partitioning() const { return partitioning_; }
   std::chrono::milliseconds restart_window() const { return restart_window_; }
-  std::chrono::milliseconds within() const { return restart_window_; }
   const FailureHandler& on_failure() const { return on_failure_; }
   Isolation isolation() const { return isolation_; }
   bool pinned() const { return pinned_; }
@@ -98,7 +96,7 @@ class ActorOptions {
   const std::vector<std::string>& env() const { return variables_; }  // The entries are NAME=value.
 
  private:
-  friend class Gang;
+  friend class PlacementGroup;
   std::string name_, node_;
   bool get_or_create_ = false, detached_ = false, pinned_ = false, ends_with_handles_ = false;
   std::optional<int> max_restarts_;
@@ -130,8 +128,9 @@ class DurableActorOptions : public ActorOptions {
     return *this;
   }
   DurableActorOptions& max_restarts(int value) { return ActorOptions::max_restarts(value), *this; }
-  DurableActorOptions& restart_window(std::chrono::milliseconds value) { return within(value); }
-  DurableActorOptions& within(std::chrono::milliseconds value) { return ActorOptions::within(value), *this; }
+  DurableActorOptions& restart_window(std::chrono::milliseconds value) {
+    return ActorOptions::restart_window(value), *this;
+  }
   DurableActorOptions& on_failure(FailureHandler handler);
   DurableActorOptions& isolation(Isolation value) { return ActorOptions::isolation(value), *this; }
   DurableActorOptions& pinned(bool value = true) { return ActorOptions::pinned(value), *this; }
@@ -141,8 +140,8 @@ class DurableActorOptions : public ActorOptions {
   DurableActorOptions& light() { return ActorOptions::light(), *this; }
   using ActorOptions::get_or_create, ActorOptions::detached, ActorOptions::name, ActorOptions::node,
       ActorOptions::max_restarts, ActorOptions::isolation, ActorOptions::pinned,
-      ActorOptions::ends_with_handles, ActorOptions::within, ActorOptions::restart_window,
-      ActorOptions::on_failure, ActorOptions::env;
+      ActorOptions::ends_with_handles, ActorOptions::restart_window, ActorOptions::on_failure,
+      ActorOptions::env;
 
  private:
   friend class ActorOptions;
@@ -153,8 +152,7 @@ class CallOptions {
  public:
   // The call fails with DeadlineExceeded this long after it was made; at once when nothing is left. Default:
   // none.
-  CallOptions& timeout(std::chrono::nanoseconds value) { return deadline(value); }
-  CallOptions& deadline(std::chrono::nanoseconds value) {
+  CallOptions& timeout(std::chrono::nanoseconds value) {
     return deadline_ = std::max(value, std::chrono::nanoseconds(1)), *this;
   }
   // Sent again up to n times when the actor died before it answered: the method may then run more than once.
@@ -162,8 +160,7 @@ class CallOptions {
   CallOptions& retries(int n) { return retries_ = n < 0 ? std::numeric_limits<int>::max() : n, *this; }
 
   // Also when the method has thrown. Default: an exception is the call's result.
-  CallOptions& retry_exceptions(bool value = true) { return after_exceptions(value); }
-  CallOptions& after_exceptions(bool value = true) { return after_exceptions_ = value, *this; }
+  CallOptions& retry_exceptions(bool value = true) { return after_exceptions_ = value, *this; }
 
   // Of a method that returns an ObjectRef: when the object is lost with its node, the call is made again, up
   // to n times, as soon as somebody in this process wants to read it. The arguments are kept meanwhile; those
@@ -171,10 +168,8 @@ class CallOptions {
   CallOptions& recompute(int n) { return recompute_ = n < 0 ? std::numeric_limits<int>::max() : n, *this; }
 
   std::chrono::nanoseconds timeout() const { return deadline_; }
-  std::chrono::nanoseconds deadline() const { return deadline_; }
   int retries() const { return retries_; }
   bool retry_exceptions() const { return after_exceptions_; }
-  bool after_exceptions() const { return after_exceptions_; }
   int recompute() const { return recompute_; }
 
  private:

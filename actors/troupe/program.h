@@ -52,12 +52,8 @@ class ChildProgram {
   bool runs(std::chrono::milliseconds limit, const OnOutput& on_output);
   // Sends SIGTERM to the program and its descendants. runs() returns true until all have exited, and sends
   // SIGKILL after the grace period (default: ProgramOptions::grace).
-  void terminate() { end(); }
-  void terminate(std::chrono::milliseconds grace_period) { end(grace_period); }
-
-  // Aliases of terminate().
-  void end();
-  void end(std::chrono::milliseconds grace);
+  void terminate();
+  void terminate(std::chrono::milliseconds grace_period);
 
   int pid() const;
   std::uint64_t memory() const;  // Returns the private bytes of the process tree, or 0 after the exit.

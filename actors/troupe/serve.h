@@ -18,9 +18,6 @@
 
 #include "troupe/tensor.h"
 
-// This include must be the last.
-#include "troupe/detail/hide_aliases.h"
-
 namespace troupe::serve {
 
 // The inputs and outputs of models.
@@ -54,7 +51,6 @@ using Values = std::vector<Value>;
 
 // Receives a streamed chunk as JSON: {"text_output": "…"}. It returns false if the client is gone.
 using OnChunk = std::function<bool(const std::string&)>;
-using OnPiece = OnChunk;
 
 using Headers = std::vector<std::pair<std::string, std::string>>;
 
@@ -131,13 +127,3 @@ std::uint32_t push(const std::string& model, const std::string& path,
                    const std::vector<std::pair<std::string, std::string>>& metadata = {});
 
 }  // namespace troupe::serve
-
-#include "troupe/detail/restore_aliases.h"
-
-#if TROUPE_API_LEVEL < 3
-#include "troupe/detail/older_bindings.h"
-TROUPE_OLDER_BINDINGS(troupe::serve, Request, 5, x.method, x.path, x.query, x.type, x.body, x.headers)
-TROUPE_OLDER_BINDINGS(troupe::serve, Response, 3, x.body, x.type, x.status, x.headers)
-TROUPE_OLDER_BINDINGS(troupe::serve, Signature, 3, x.inputs, x.outputs, x.takes_parameters,
-                      x.is_informational)
-#endif

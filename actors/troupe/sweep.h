@@ -23,9 +23,6 @@
 #include "troupe/function.h"
 #include "troupe/future.h"
 
-// This include must be the last.
-#include "troupe/detail/hide_aliases.h"
-
 namespace troupe::sweep {
 
 class Link;
@@ -35,7 +32,6 @@ struct PlanSource;
 struct Assignment;
 
 using Metrics = std::vector<std::pair<std::string, double>>;
-using Numbers = Metrics;
 
 // One trial. The sweep owns it while the function runs, and only the function's thread may use it.
 class Trial {
@@ -55,8 +51,7 @@ class Trial {
   std::int64_t resumed_step() const;
   // Returns the directory for the trial's checkpoints, and creates it on first use. A retried or resumed
   // trial gets the same directory. The directories of the best trials are kept.
-  std::string directory() const { return folder(); }
-  std::string folder() const;  // An alias of directory().
+  std::string directory() const;
 
   // Only the library constructs trials.
   Trial(const Plan& plan, const Assignment& assignment, std::string sweep, Link& link)
@@ -80,40 +75,39 @@ struct Best {
   std::string parameters;        // The hyperparameters as JSON.
   std::vector<double> values{};  // The value of each metric.
 };
-struct Outcome {
+struct Result {
   Best best;
   std::uint32_t trials = 0, complete = 0, stopped = 0, failed = 0;
   std::int64_t steps = 0;                     // The total over all trials.
-  std::string folder;                         // See directory().
+  std::string path;                           // See directory().
   std::uint32_t timed_out = 0, diverged = 0;  // `failed` includes them.
   std::vector<Best>
       pareto_front{};  // In a sweep with several metrics, the trials that no other trial dominates.
 
   // Returns the sweep's directory, which contains trials.csv.
-  const std::string& directory() const { return folder; }
+  const std::string& directory() const { return path; }
 };
-using Result = Outcome;
 
 namespace detail {
 
 using Launch =
     std::function<Future<void>(const FunctionOptions&, const Handle<SweepController>&, std::uint32_t worker,
-                               const std::string& source, const std::string& folder)>;
-Outcome run(const std::string& text, const std::string& folder, const Launch& launch);
+                               const std::string& source, const std::string& directory)>;
+Result run(const std::string& text, const std::string& directory, const Launch& launch);
 // Runs the sweep for which `troupe sweep run` started this program. Returns false if there is none.
 bool run_asked(const Launch& launch);
 void run_functions(const Handle<SweepController>& conductor, std::uint32_t worker, const std::string& source,
-                   const std::string& folder, void (*function)(Trial&));
+                   const std::string& directory, void (*function)(Trial&));
 
 template <auto F>
 void work(const Handle<SweepController>& conductor, std::uint32_t worker, const std::string& source,
-          const std::string& folder) {
-  run_functions(conductor, worker, source, folder, F);
+          const std::string& directory) {
+  run_functions(conductor, worker, source, directory, F);
 }
 template <auto F>
 Future<void> launch(const FunctionOptions& options, const Handle<SweepController>& conductor,
-                    std::uint32_t worker, const std::string& source, const std::string& folder) {
-  return submit<&work<F>>(options, conductor, worker, source, folder);
+                    std::uint32_t worker, const std::string& source, const std::string& directory) {
+  return submit<&work<F>>(options, conductor, worker, source, directory);
 }
 
 }  // namespace detail
@@ -135,23 +129,22 @@ class Sweep {
   Sweep& set(const std::string& key, const std::string& value);
   // Sets the directory for the sweep's state (default: sweeps/PROGRAM).
   Sweep& directory(std::string path) {
-    folder_ = std::move(path);
+    directory_ = std::move(path);
     return *this;
   }
-  Sweep& folder(std::string path) { return directory(std::move(path)); }  // An alias.
 
   // Returns when all trials have finished. It resumes an unfinished sweep in the directory, and returns the
   // stored result of a finished sweep. Throws InvalidArgument for invalid settings.
   template <auto F>
   Result run() const {
-    return detail::run(text(), folder_, detail::launch<F>);
+    return detail::run(text(), directory_, detail::launch<F>);
   }
 
  private:
   std::string text() const;
   Sweep& parameter(const std::string& name, const std::string& yaml);
 
-  std::string folder_;
+  std::string directory_;
   std::vector<std::pair<std::string, std::string>> parameters_, keys_;
 };
 
@@ -175,12 +168,3 @@ T Trial::get(const std::string& name) const {
 }
 
 }  // namespace troupe::sweep
-
-#include "troupe/detail/restore_aliases.h"
-
-#if TROUPE_API_LEVEL < 3
-#include "troupe/detail/older_bindings.h"
-TROUPE_OLDER_BINDINGS(troupe::sweep, Best, 3, x.trial, x.value, x.parameters, x.values)
-TROUPE_OLDER_BINDINGS(troupe::sweep, Outcome, 7, x.best, x.trials, x.complete, x.stopped, x.failed, x.steps,
-                      x.folder, x.timed_out, x.diverged, x.pareto_front)
-#endif

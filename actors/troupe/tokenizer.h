@@ -22,17 +22,13 @@
 #include <unordered_map>
 #include <vector>
 
-// This include must be the last.
-#include "troupe/detail/hide_aliases.h"
+#include "troupe/detail/library_abi.h"
 
 namespace troupe::data {
 
 using Token = std::uint32_t;
 
-class Tokeniser;
-using Tokenizer = Tokeniser;
-
-class Tokeniser {
+class Tokenizer {
  public:
   static Tokenizer load(const std::string& path);
   static Tokenizer parse(std::string json);  // Takes the contents of a tokenizer.json.
@@ -52,41 +48,38 @@ class Tokeniser {
   std::optional<Token> find(std::string_view text) const;  // Returns the single token for exactly this text.
   // Returns the end-of-sequence token, such as <|endoftext|> or </s>, or else the only special token that
   // can be one. Throws InvalidArgument if there is none, or several.
-  Token eos_id() const { return end(); }
-  Token end() const;  // An alias of eos_id().
+  Token eos_id() const;
 
  private:
   friend class TokenReader;
   struct State;
-  explicit Tokeniser(std::shared_ptr<const State> state) : state_(std::move(state)) {}
+  explicit Tokenizer(std::shared_ptr<const State> state) : state_(std::move(state)) {}
   std::shared_ptr<const State> state_;
 };
 
 // Trains a tokenizer on text.
-class TokeniserLearner {
+class TokenizerTrainer {
  public:
   void add(std::string_view text);
   // The vocabulary includes <|endoftext|> and the 256 bytes. It is smaller than `vocab_size` if no further
   // pair occurs twice in the text.
-  Tokenizer train(std::uint32_t vocab_size) const { return learn(vocab_size); }
-  Tokenizer learn(std::uint32_t size) const;  // An alias of train().
+  Tokenizer train(std::uint32_t vocab_size) const;
 
  private:
   std::unordered_map<std::string, std::uint64_t> words_;  // The count of each word.
   std::size_t words_after_pruning_ = 0;
 };
-using TokenizerTrainer = TokeniserLearner;
 
 // Decodes a stream of tokens without splitting characters.
 class TokenReader {
  public:
-  explicit TokenReader(Tokenizer tokenizer) : tokeniser_(std::move(tokenizer)) {}
+  explicit TokenReader(Tokenizer tokenizer) : tokenizer_(std::move(tokenizer)) {}
   std::string add(Token token);  // Returns the characters that are now complete, which may be none.
 
  private:
   std::string add_in_context(Token token);
 
-  Tokenizer tokeniser_;
+  Tokenizer tokenizer_;
   std::string rest_;
   // Unless tokens stand for fixed bytes, a token is decoded together with the previous ones.
   std::vector<Token> context_;
@@ -94,5 +87,3 @@ class TokenReader {
 };
 
 }  // namespace troupe::data
-
-#include "troupe/detail/restore_aliases.h"

@@ -26,9 +26,6 @@
 #include "troupe/parallel.h"
 #include "troupe/train_model.h"
 
-// This include must be the last.
-#include "troupe/detail/hide_aliases.h"
-
 namespace troupe::train {
 
 struct RankView {
@@ -65,7 +62,7 @@ struct Progress {
   std::uint64_t skipped_batches = 0;
 };
 
-struct Outcome {
+struct Result {
   std::uint64_t step = 0;
   double loss = 0;
   Metrics evaluation;
@@ -77,10 +74,8 @@ struct Outcome {
   std::uint64_t resumed_from = 0;     // The step at which this run started.
 
   // Returns the steps, loss and evaluation as model metadata for troupe::serve::push().
-  std::vector<std::pair<std::string, std::string>> metadata() const { return facts(); }
-  std::vector<std::pair<std::string, std::string>> facts() const;  // An alias of metadata().
+  std::vector<std::pair<std::string, std::string>> metadata() const;
 };
-using Result = Outcome;
 
 // Training has finished, but its final checkpoint could not be written.
 class CheckpointError : public Failure {
@@ -98,8 +93,6 @@ enum class Averaging : std::uint8_t {
   deterministic,     // A fixed tree: bitwise identical with any number of ranks and after any failure.
   fast,              // An all-reduce in any order.
   parameter_server,  // Rank 0 applies the update and broadcasts the parameters. This is also deterministic.
-  exact = deterministic,
-  server = parameter_server
 };
 enum class Schedule : std::uint8_t { constant, linear, cosine };
 // `unchanged` computes in the types that the module has.
@@ -210,7 +203,7 @@ class Trainer {
   // Spreads the ranks over as many nodes as possible (default: as few as possible).
   Trainer& spread() { return set(settings_.spreads, true); }
   // Keep the ranks within one domain of a topology level, such as "rack", or in as few domains as possible;
-  // see GangOptions.
+  // see PlacementGroupOptions.
   Trainer& require_topology(std::string level) { return set(settings_.topology.required, std::move(level)); }
   Trainer& prefer_topology(std::string level, std::chrono::milliseconds wait = {}) {
     return set(settings_.topology.preferred, std::move(level))
@@ -381,14 +374,6 @@ class Trainer {
 
   detail::Extensions& extensions() { return extensions_; }  // For Troupe's own models.
 
-  // Aliases; see docs/reference/aliases.md.
-  Trainer& batch(std::uint32_t samples) { return batch_size(samples); }
-  Trainer& accumulate(std::uint32_t micro_batches) { return gradient_accumulation(micro_batches); }
-  Trainer& rate_for_batch(std::uint32_t base_batch_size) { return scale_lr_from_batch(base_batch_size); }
-  Trainer& clip(double max_norm) { return clip_grad_norm(max_norm); }
-  Trainer& spike(double factor) { return rollback_on_loss_spike(factor); }
-  Trainer& folder(std::string path) { return checkpoint_dir(std::move(path)); }
-
  private:
   Result run(const detail::Recipe& recipe) const;
   template <class T>
@@ -418,24 +403,3 @@ class ProgressLine {
 };
 
 }  // namespace troupe::train
-
-#include "troupe/detail/restore_aliases.h"
-
-#if TROUPE_API_LEVEL < 3
-#include "troupe/detail/older_bindings.h"
-TROUPE_OLDER_BINDINGS(troupe::train, Outcome, 5, x.step, x.loss, x.evaluation, x.restarts, x.parameters,
-                      x.skipped_batches, x.resumed_from)
-TROUPE_OLDER_BINDINGS(troupe::train, Progress, 8, x.step, x.steps, x.samples, x.loss, x.evaluation,
-                      x.evaluated, x.ranks, x.slow, x.last_step, x.skipped_batches)
-TROUPE_OLDER_BINDINGS(troupe::train, Settings, 23, x.ranks, x.most_ranks, x.batch, x.shards, x.pieces,
-                      x.steps, x.epochs, x.seed, x.evaluate_every, x.report_every, x.averaging, x.has_second,
-                      x.rate, x.momentum, x.decay, x.clip, x.spike, x.schedule, x.warm_up, x.folder, x.cpus,
-                      x.gpus, x.spreads, x.selects_averaging, x.uses_torch_engine, x.beta1, x.beta2,
-                      x.epsilon, x.min_lr, x.parameter_groups, x.mixed_precision, x.zero_stage,
-                      x.shard_group_size, x.bucket_bytes, x.activation_checkpointing, x.drop_last,
-                      x.returns_parameters, x.step_timeout_ms, x.checkpoint_every_ms,
-                      x.checkpoint_every_steps, x.keep_checkpoints, x.best_metric, x.best_goal,
-                      x.initial_weights, x.log_dir, x.log_every, x.new_parameters, x.evaluates_at_start,
-                      x.parallel, x.local_sgd, x.parameter_servers, x.topology, x.peer_checkpoint_every,
-                      x.replace_straggler_after_ms, x.stall_alert_after_ms)
-#endif

@@ -8,22 +8,18 @@
 
 #include "troupe/tensor.h"
 
-// This include must be the last.
-#include "troupe/detail/hide_aliases.h"
-
 namespace troupe::train {
 
 using Metrics = std::vector<std::pair<std::string, double>>;
-using Numbers = Metrics;
 
 struct Parameter {
   std::string name;
   Tensor value;  // A contiguous f32 CPU tensor, which the optimizer updates in place.
   // False for a buffer, such as the running mean of a BatchNorm. For a buffer, each sample contributes a
   // change instead of a gradient, and a step adds the mean change.
-  bool is_learnt = true;
+  bool is_trainable = true;
 
-  bool trainable() const { return is_learnt; }
+  bool trainable() const { return is_trainable; }
 };
 
 struct Batch {
@@ -61,10 +57,3 @@ class Model {
 };
 
 }  // namespace troupe::train
-
-#include "troupe/detail/restore_aliases.h"
-
-#if TROUPE_API_LEVEL < 3
-#include "troupe/detail/older_bindings.h"
-TROUPE_OLDER_BINDINGS(troupe::train, Batch, 2, x.samples, x.seed, x.step, x.epoch)
-#endif

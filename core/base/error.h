@@ -7,7 +7,6 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <variant>
 #include <vector>
 
@@ -67,17 +66,6 @@ struct Error {
   Error& because(Error inner);
   // "kind: message", then the causes, one a line.
   std::string describe() const;
-
-  // A structured binding names these members, which are those of release 0.1.
-  template <std::size_t Index>
-  auto& get() {
-    return std::get<Index>(
-        std::tie(kind, message, type, exception, backtrace, actor, incarnation, node, cause));
-  }
-  template <std::size_t Index>
-  const auto& get() const {
-    return const_cast<Error*>(this)->get<Index>();
-  }
 };
 
 // A value or an Error. Result<void> holds nothing or an Error.
@@ -120,9 +108,3 @@ std::string shortened_message(std::string_view text);
 Error system_error(int number, const std::string& what);
 
 }  // namespace troupe
-
-template <>
-struct std::tuple_size<troupe::Error> : std::integral_constant<std::size_t, 9> {};
-template <std::size_t Index>
-struct std::tuple_element<Index, troupe::Error>
-    : std::remove_reference<decltype(std::declval<troupe::Error&>().get<Index>())> {};

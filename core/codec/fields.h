@@ -112,15 +112,6 @@ constexpr auto apply_by_binding(T& value, F&& f) {
 #undef TROUPE_BIND
 #undef TROUPE_REFERABLE
 
-// A specialization has `tie(value)`, which returns references to all members. An aggregate needs one if it
-// has the tuple protocol for only some of them.
-template <class T>
-struct FieldList {};
-template <class T>
-concept HasFieldList = requires(T& value) {
-  FieldList<T>::tie(value);
-};
-
 template <class T>
 inline constexpr std::size_t kFields = count_fields<T>(std::make_index_sequence<initializers<T>()>());
 
@@ -145,11 +136,7 @@ constexpr bool is_within_limits() {
 template <class T, class F>
 constexpr auto apply_to_fields(T& value, F&& f) {
   using Plain = std::remove_const_t<T>;
-  if constexpr (HasFieldList<Plain>) {
-    auto fields = FieldList<Plain>::tie(value);
-    static_assert(std::tuple_size_v<decltype(fields)> == initializers<Plain>());
-    return std::apply(f, fields);
-  } else if constexpr (kFields<Plain> <= kMaxBound) {
+  if constexpr (kFields<Plain> <= kMaxBound) {
     return apply_by_binding<kFields<Plain>>(value, f);
   } else {
     return apply_by_pfr(value, f, std::make_index_sequence<kFields<Plain>>());

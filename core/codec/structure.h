@@ -82,9 +82,7 @@ class Structure {
 
   template <bool Named, class T>
   void add_class() {
-    if constexpr (fields_internal::HasFieldList<T>) {  // NOLINT(bugprone-branch-clone): the order matters.
-      add_fields<Named, T>();
-    } else if constexpr (requires { typename T::traits_type; }) {
+    if constexpr (requires { typename T::traits_type; }) {
       text_ += sizeof(typename T::value_type) == 1 ? "text" : "wide text";
     } else if constexpr (requires { typename T::mapped_type; }) {
       enclosed<Named, typename T::key_type>("{", ": ");

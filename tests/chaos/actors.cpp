@@ -47,7 +47,7 @@ void Keeper::write(const std::string& prefix) const {
 troupe::Task<Receipt> Relay::forward(troupe::Handle<Counter> to, std::uint32_t caller, std::uint64_t number,
                                      int deadline_ms) {
   auto& target = targets_.try_emplace(to.id().value, to).first->second;
-  auto options = troupe::CallOptions().deadline(std::chrono::milliseconds(deadline_ms));
+  auto options = troupe::CallOptions().timeout(std::chrono::milliseconds(deadline_ms));
   Receipt receipt;
   try {
     receipt =

@@ -14,7 +14,7 @@ Sums burst(const std::string& prefix, bool retries) {
   constexpr std::uint32_t kCaller = 1;
   auto actor = troupe::spawn<Counter>(troupe::ActorOptions().max_restarts(-1), prefix);
   int pid = actor.call<&Counter::pid>().get();
-  auto bound = actor.with(troupe::CallOptions().deadline(60s).retries(retries ? 10 : 0));
+  auto bound = actor.with(troupe::CallOptions().timeout(60s).retries(retries ? 10 : 0));
   Ledger ledger(retries);
   std::int64_t begin = now_ms();
   std::vector<troupe::Future<Receipt>> answers;

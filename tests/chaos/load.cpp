@@ -20,7 +20,7 @@ using namespace std::chrono_literals;
 using troupe::ActorOptions;
 using troupe::CallOptions;
 using troupe::Durable;
-using troupe::JournalPlace;
+using troupe::JournalLocation;
 
 constexpr int kDeadlineMs = 3000;
 
@@ -50,7 +50,7 @@ Caller::Aim relayed(const std::string& folder, std::uint32_t id, ActorOptions re
     prefix = prefix_for(folder);
     auto actor = troupe::spawn<Counter>(options, prefix);
     auto through = troupe::spawn<Relay>(relay);
-    auto call = CallOptions().deadline(kDeadlineMs * 1ms);
+    auto call = CallOptions().timeout(kDeadlineMs * 1ms);
     return [=](std::uint64_t number) {
       return through.with(call).call<&Relay::forward>(actor, id, number, kDeadlineMs);
     };
@@ -71,21 +71,22 @@ Caller::Aim churning(const std::string& folder, std::uint32_t id, ActorOptions o
 // Its actor keeps what it has run, whatever dies; the journal's place says what may.
 class Kept {
  public:
-  Kept(const std::string& folder, std::uint32_t id, JournalPlace place) : folder_(folder), id_(id) {
+  Kept(const std::string& folder, std::uint32_t id, JournalLocation place) : folder_(folder), id_(id) {
     auto options =
         ActorOptions().cpus(0.1).durable(Durable().journal(std::move(place)).snapshot_every(2'000));
     keeper_ = troupe::spawn<Keeper>(options);
   }
   Caller::Make aim(std::string& prefix) const {
     prefix = prefix_for(folder_);
-    return [keeper = keeper_.with(CallOptions().deadline(kDeadlineMs * 1ms)),
-            id = id_](std::uint64_t number) { return keeper.call<&Keeper::run>(id, number); };
+    return [keeper = keeper_.with(CallOptions().timeout(kDeadlineMs * 1ms)), id = id_](std::uint64_t number) {
+      return keeper.call<&Keeper::run>(id, number);
+    };
   }
   // A journal that is not back yet after the last fault refuses calls.
   void write(const std::string& prefix) const {
     for (auto end = std::chrono::steady_clock::now() + 60s;; std::this_thread::sleep_for(20ms)) {
       try {
-        return keeper_.with(CallOptions().deadline(60s)).call<&Keeper::write>(prefix).get();
+        return keeper_.with(CallOptions().timeout(60s)).call<&Keeper::write>(prefix).get();
       } catch (const troupe::Failure& failure) {
         bool away = failure.error().kind == troupe::ErrorKind::unavailable;
         if (!away || std::chrono::steady_clock::now() > end) throw;
@@ -104,8 +105,8 @@ class Load {
   Load(std::string folder, std::vector<std::string> nodes)
       : folder_(std::move(folder)), nodes_(std::move(nodes)) {
     auto lasting = ActorOptions().max_restarts(-1);
-    auto once = CallOptions().deadline(kDeadlineMs * 1ms);
-    auto repeated = CallOptions().deadline(kDeadlineMs * 1ms).retries(5);
+    auto once = CallOptions().timeout(kDeadlineMs * 1ms);
+    auto repeated = CallOptions().timeout(kDeadlineMs * 1ms).retries(5);
     if (const char* command = std::getenv("CHAOS_PYTHON_ACTORS")) add_python_callers(command, once, repeated);
     for (auto& node : nodes_) {
       auto here = ActorOptions(lasting).node(node);
@@ -123,7 +124,7 @@ class Load {
       add({}, [&](std::uint32_t id) { return relayed(folder_, id, relay, target); });
     }
     std::string shared = std::filesystem::path(folder_).parent_path() / "journals";
-    for (auto place : {JournalPlace::node(), JournalPlace::shared(shared), JournalPlace::store()}) {
+    for (auto place : {JournalLocation::node(), JournalLocation::shared(shared), JournalLocation::store()}) {
       auto id = static_cast<std::uint32_t>(callers_.size()) + 1;
       auto kept = std::make_shared<Kept>(folder_, id, place);
       CallerOptions options;
@@ -165,7 +166,7 @@ class Load {
                                                                  : troupe::Isolation::process);
         auto actor = troupe::spawn<Counter>(options, prefix_for(folder_));
         try {
-          actor.with(CallOptions().deadline(20s)).call<&Counter::run>(0u, 0u, std::uint64_t{0}).get();
+          actor.with(CallOptions().timeout(20s)).call<&Counter::run>(0u, 0u, std::uint64_t{0}).get();
           actor.kill().get();
         } catch (const troupe::Failure& failure) {
           std::fprintf(stderr, "probe of %s: %s\n", node.c_str(), failure.what());

@@ -98,7 +98,7 @@ int transact(const troupe::Handle<Account>& account) {
   return account.call<&Account::withdraw>(50).get();
 }
 
-std::string write_notes(const troupe::ActorOptions& options, const troupe::JournalPlace& place) {
+std::string write_notes(const troupe::ActorOptions& options, const troupe::JournalLocation& place) {
   auto notes = troupe::spawn<Notes>(options.durable(troupe::Durable().journal(place)));
   for (const char* word : {"a", "b", "c", "d", "e"}) notes.call<&Notes::add>(std::string(word)).get();
   notes.call<&Notes::pad>(2).get();
@@ -144,13 +144,13 @@ std::string run(const std::string& command, const std::string& name, const std::
     return std::to_string(troupe::find<Account>(name).call<&Account::deposit>(10).get());
   if (command == "deposit-with-deadline") {
     auto account = troupe::find<Account>(name);
-    auto options = troupe::CallOptions().deadline(std::chrono::seconds(3));
+    auto options = troupe::CallOptions().timeout(std::chrono::seconds(3));
     return std::to_string(account.with(options).call<&Account::deposit>(10).get());
   }
   if (command == "balance")
     return std::to_string(troupe::find<Account>(name).call<&Account::balance>().get());
-  if (command == "write") return write_notes(service, troupe::JournalPlace::node());
-  if (command == "write-to-store") return write_notes(service, troupe::JournalPlace::store());
+  if (command == "write") return write_notes(service, troupe::JournalLocation::node());
+  if (command == "write-to-store") return write_notes(service, troupe::JournalLocation::store());
   if (command == "read") return troupe::find<Notes>(name).call<&Notes::text>().get();
   if (command == "open-payer") return open_payer(name, node);
   if (command == "pay") return pay(troupe::find<Payer>(name));

@@ -36,19 +36,19 @@ namespace {
 
 // Stops far from convergence, so that the result depends on the optimizer's state and the order of samples.
 void train(const std::string& directory, std::int64_t last_step) {
-  auto trainer = troupe::train::Trainer().batch(16).steps(40).adamw(0.03).folder(directory);
+  auto trainer = troupe::train::Trainer().batch_size(16).steps(40).adamw(0.03).checkpoint_dir(directory);
   std::string reported;
   trainer.report_every(10, [&](std::int64_t step, const auto&) {
     reported += " " + std::to_string(step);
     return step < last_step;
   });
-  troupe::train::Outcome outcome = trainer.run<Slope>();
+  troupe::train::Result outcome = trainer.run<Slope>();
   std::cout << "steps:" << reported << "\nresult: " << outcome.parameters[0].value.span<float>()[0] << '\n';
 }
 
 void prepare(const std::string& directory) {
   auto texts = troupe::data::read(directory);
-  std::string name = texts.tokenise(texts.learn_tokeniser(280)).pack(8).prepare().name();
+  std::string name = texts.tokenize(texts.train_tokenizer(280)).pack(8).prepare().name();
   std::cout << "result: " << name << '\n';
 }
 

@@ -19,7 +19,5 @@ if(NOT COMPATIBILITY_PROGRAMS)
   target_compile_definitions(compatibility_accounts PRIVATE CURRENT_BUILD)
   if(TARGET compatibility_training)
     troupe_use_precompiled(precompiled_torch compatibility_training)
-    # This shows that the libtorch headers compile at that level, and that such a program trains correctly.
-    target_compile_definitions(compatibility_training PRIVATE TROUPE_API_LEVEL=2)
   endif()
 endif()

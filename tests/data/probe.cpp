@@ -54,7 +54,7 @@ int records(std::vector<std::string> words) {
     else if (word == "--encoding")
       options.encoding(words.at(++i));
     else if (word == "--aside")
-      options.aside(words.at(++i));
+      options.bad_records_path(words.at(++i));
     else if (word == "--unit")
       options.unit(words.at(++i) == "document" ? data::Unit::document : data::Unit::paragraph);
     else if (word == "--cpus")
@@ -104,7 +104,7 @@ int tokens(const std::vector<std::string>& words) {
   std::ostringstream text;
   text << std::ifstream(words.at(1), std::ios::binary).rdbuf();
   std::string out;
-  for (data::Token token : data::Tokeniser::load(words.at(0)).encode(text.str()))
+  for (data::Token token : data::Tokenizer::load(words.at(0)).encode(text.str()))
     out += std::to_string(token) + "\n";
   return std::fwrite(out.data(), 1, out.size(), stdout) == out.size() ? 0 : 1;
 }
@@ -120,7 +120,7 @@ int stream(const std::vector<std::string>& words) {
 
 int learn(const std::vector<std::string>& words) {
   data::read({words.begin() + 2, words.end()})
-      .learn_tokeniser(static_cast<std::uint32_t>(std::stoul(words.at(0))))
+      .train_tokenizer(static_cast<std::uint32_t>(std::stoul(words.at(0))))
       .save(words.at(1));
   return 0;
 }
@@ -129,7 +129,7 @@ int batches(const std::vector<std::string>& words) {
   auto number = [&](std::size_t i) { return static_cast<std::uint32_t>(std::stoul(words.at(i))); };
   auto rows = data::read({words.begin() + 4, words.end()})
                   .filter<&is_wanted>()
-                  .tokenise(data::Tokeniser::load(words.at(0)))
+                  .tokenize(data::Tokenizer::load(words.at(0)))
                   .pack(number(1));
   if (number(3) > 0) rows = rows.shuffle(number(3));
   for (const data::Batch& batch : rows.batch(number(2))) {
@@ -189,7 +189,7 @@ int pass(const std::vector<std::string>& words) {
   });
   auto all = data::read({words.begin() + 3, words.end()}, options)
                  .filter<&is_wanted>()
-                 .tokenise(data::Tokeniser::load(words.at(0)));
+                 .tokenize(data::Tokenizer::load(words.at(0)));
   auto length = static_cast<std::uint32_t>(std::stoul(words.at(2)));
   std::int64_t rows = 0;
   for (const data::Batch& batch : (words[1] == "pad" ? all.pad(length) : all.pack(length)).batch(32))

@@ -59,7 +59,7 @@ void check_encoding(const data::ByteLevelBpe& bpe, std::string_view text) {
           "a batch has the tokens of its texts");
 }
 
-void check_decoding(const data::Tokeniser& tokenizer, std::string_view text) {
+void check_decoding(const data::Tokenizer& tokenizer, std::string_view text) {
   std::vector<Token> tokens = tokenizer.encode(text);
   data::TokenReader reader(tokenizer);
   std::string streamed;
@@ -67,7 +67,7 @@ void check_decoding(const data::Tokeniser& tokenizer, std::string_view text) {
   std::string decoded = tokenizer.decode(tokens);
   require(decoded.starts_with(streamed) && decoded.size() - streamed.size() <= 3,
           "streaming holds back only an incomplete character");
-  require(tokenizer.end() < tokenizer.size(), "the end-of-sequence token is in the vocabulary");
+  require(tokenizer.eos_id() < tokenizer.size(), "the end-of-sequence token is in the vocabulary");
 }
 
 Input seed(const std::string& fields, const std::string& model_fields, const std::string& text) {
@@ -88,7 +88,7 @@ void run(std::span<const std::uint8_t> input) {
     mark_accepted();
     check_encoding(bpe, text);
     // Tokenizer::parse() comes second, because it starts Python for a file that ByteLevelBpe rejects.
-    if (input.size() % 4 == 0) check_decoding(data::Tokeniser::parse(json), text);
+    if (input.size() % 4 == 0) check_decoding(data::Tokenizer::parse(json), text);
   } catch (const InvalidArgument&) {
     return;
   }

@@ -197,7 +197,7 @@ void admission() {
 
 // Without the release of its admission, the inner task would start only after a stall of 30 s.
 void indirect_nesting() {
-  auto options = on("n1").retries(0).deadline(std::chrono::seconds(25));
+  auto options = on("n1").retries(0).timeout(std::chrono::seconds(25));
   check(submit<&read_through_thread>(options, make(3 * kMegabyte, 'x'), std::vector{3 * kMegabyte}).get() ==
             'b',
         "a task that waits lets others be admitted");

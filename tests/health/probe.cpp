@@ -150,8 +150,11 @@ inline constexpr auto troupe::actor<troupe::test::Member> =
 namespace troupe::test {
 
 void run_gang(const Options& options) {
-  Gang gang(static_cast<int>(options.number("size", 2)), Bundle().cpus(1).gpus(options.number("gpus")),
-            GangOptions().require_topology(options.text("require")).exclude_node(options.text("exclude")));
+  PlacementGroup gang(static_cast<int>(options.number("size", 2)),
+                      Bundle().cpus(1).gpus(options.number("gpus")),
+                      PlacementGroupOptions()
+                          .require_topology(options.text("require"))
+                          .exclude_node(options.text("exclude")));
   std::vector<std::string> nodes = gang.placed().get();
   std::vector<Handle<Member>> members;
   // Neighbors in this list are in different halves of the gang.

@@ -3,13 +3,14 @@
 #include <troupe/troupe.h>
 
 struct Member {
-  explicit Member(const troupe::Gang& /*gang*/) {}
+  explicit Member(const troupe::PlacementGroup& /*gang*/) {}
   int one() { return 1; }
 };
 
 namespace troupe {
 template <>
-inline constexpr auto actor<Member> = describe<Member>("Member").constructor<Gang>().methods<&Member::one>();
+inline constexpr auto actor<Member> =
+    describe<Member>("Member").constructor<PlacementGroup>().methods<&Member::one>();
 }  // namespace troupe
 
 static_assert(troupe::is_described<Member>);

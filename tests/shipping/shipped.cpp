@@ -82,7 +82,7 @@ void anywhere() {
 }
 
 void in_a_gang() {
-  troupe::Gang gang(2, troupe::Bundle().cpus(1), troupe::GangOptions().strict_spread());
+  troupe::PlacementGroup gang(2, troupe::Bundle().cpus(1), troupe::PlacementGroupOptions().strict_spread());
   // The members have no restarts, so neither may start before the gang has left a node that refuses the
   // program. Each is called before the next is spawned.
   std::vector<troupe::Handle<Reporter>> members;

@@ -111,7 +111,7 @@ void expect_as_by_hand(torch::Device device, torch::Dtype type) {
       one.grad().zero_();
     }
   }
-  train::Outcome outcome;
+  train::Result outcome;
   outcome.parameters = state.parameters();
   Squares result(layers_of(torch::kCPU, torch::kFloat));
   train::copy_into(*result.layers, outcome);

@@ -53,7 +53,7 @@ class FaultyModel : public train::Model {
     return loss;
   }
 
-  train::Numbers evaluate() override {
+  train::Metrics evaluate() override {
     if (how_ == "blind") throw std::runtime_error("there is nothing to test on");
     return {{"error", (copy_ - 2) * (copy_ - 2)}};
   }

@@ -44,19 +44,22 @@ void train_once(Words& words) {
     return words[name].empty() ? usual : static_cast<std::uint32_t>(std::stoul(words[name]));
   };
   auto trainer = train::Trainer().ranks(number("ranks", 3), number("most", 0)).spread().sgd(0.1);
-  trainer.cpus(words["cpus"].empty() ? 0.25 : std::stod(words["cpus"])).spike(number("spike", 0));
-  trainer.batch(number("batch", FaultyModel::kBatch)).epochs(number("epochs", 15)).seed(number("seed", 1));
+  trainer.cpus(words["cpus"].empty() ? 0.25 : std::stod(words["cpus"]))
+      .rollback_on_loss_spike(number("spike", 0));
+  trainer.batch_size(number("batch", FaultyModel::kBatch))
+      .epochs(number("epochs", 15))
+      .seed(number("seed", 1));
   trainer.gradient_accumulation(number("accumulate", 1));
   if (words.contains("timeout")) trainer.step_timeout(std::chrono::seconds(number("timeout", 0)));
   if (words.contains("every")) trainer.checkpoint_every(number("every", 0));
   int first = 0;  // The process ID of rank 0.
   if (!words["until"].empty())
     trainer.report_every(FaultyModel::kSamples / FaultyModel::kBatch,
-                         [&](std::int64_t step, const train::Numbers&) {
+                         [&](std::int64_t step, const train::Metrics&) {
                            if (step == number("kill", 0) && first > 0) kill_and_wait(first);
                            return !std::filesystem::exists(words["until"]);
                          });
-  trainer.folder(words["folder"]).on_progress([&](const train::Progress& now) {
+  trainer.checkpoint_dir(words["folder"]).on_progress([&](const train::Progress& now) {
     first = now.ranks[0].pid;
     show(now);
   });
@@ -69,7 +72,8 @@ void train_once(Words& words) {
 }
 
 void try_rate(troupe::sweep::Trial& trial) {
-  auto trainer = train::Trainer().ranks(2).steps(90).sgd(trial.get<double>("rate"), 0).folder(trial.folder());
+  auto trainer =
+      train::Trainer().ranks(2).steps(90).sgd(trial.get<double>("rate"), 0).checkpoint_dir(trial.directory());
   trainer.report_every(10, [&](auto step, const auto& values) { return trial.report(step, values); });
   trainer.run<FaultyModel>("", "", 0U);
 }
@@ -80,7 +84,7 @@ void sweep(const std::string& directory) {
       .searcher("grid")
       .minimize("error");
   auto outcome =
-      rates.set("troupe.stopping", "{type: asha, min: 10, max: 90}").folder(directory).run<&try_rate>();
+      rates.set("troupe.stopping", "{type: asha, min: 10, max: 90}").directory(directory).run<&try_rate>();
   std::printf("trials=%u failed=%u stopped=%u best=%s\n", outcome.trials, outcome.failed, outcome.stopped,
               outcome.best.parameters.c_str());
 }

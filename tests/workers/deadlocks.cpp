@@ -77,7 +77,7 @@ void all_slots_wait() {
 void gang_lacks_resources() {
   auto kept = holder("gang");
   kept.call<&Relay::ping>().get();
-  troupe::Gang gang(1, troupe::Bundle().resource("gang", 1));
+  troupe::PlacementGroup gang(1, troupe::Bundle().resource("gang", 1));
   check(failure_of([&] { gang.placed().get(); }).kind == troupe::ErrorKind::cycle,
         "the error is a CycleError");
   kept.kill().get();

@@ -46,9 +46,9 @@ struct Workplace {
     if (named != nullptr) read << std::ifstream(named).rdbuf();
     text = named != nullptr ? read.str() : synthetic_text(kText);
     const char* known = std::getenv("TROUPE_BENCH_TOKENISER");
-    data::TokeniserLearner learner;
+    data::TokenizerTrainer learner;
     if (known == nullptr) learner.add(std::string_view(text).substr(0, 4 << 20));
-    tokenizer.emplace(known != nullptr ? data::Tokeniser::load(known) : learner.learn(8000));
+    tokenizer.emplace(known != nullptr ? data::Tokenizer::load(known) : learner.train(8000));
     fs::create_directories(directory);
     std::ofstream(directory / "0.txt") << text;
     for (; !text.empty() && files * text.size() < kAll; ++files)
@@ -64,7 +64,7 @@ struct Workplace {
   fs::path directory;
   std::string text;
   std::size_t files = 1;
-  std::optional<data::Tokeniser> tokenizer;
+  std::optional<data::Tokenizer> tokenizer;
 };
 const Workplace& place() {
   static const Workplace made;

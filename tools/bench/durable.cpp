@@ -13,19 +13,19 @@
 namespace troupe::bench {
 namespace {
 
-Handle<Saved> saved(JournalPlace place) {
+Handle<Saved> saved(JournalLocation place) {
   auto made = spawn<Saved>(ActorOptions().durable(Durable().journal(std::move(place))));
   made.ready().get();
   return made;
 }
 
 Handle<Saved>& on_node() {
-  static Handle<Saved> handle = saved(JournalPlace::node());
+  static Handle<Saved> handle = saved(JournalLocation::node());
   return handle;
 }
 
 Handle<Saved>& in_store() {
-  static Handle<Saved> handle = saved(JournalPlace::store());
+  static Handle<Saved> handle = saved(JournalLocation::store());
   return handle;
 }
 

@@ -5,14 +5,14 @@
 namespace troupe::bench {
 namespace {
 
-Gang small_gang() { return {2, Bundle().cpus(0.001)}; }
+PlacementGroup small_gang() { return {2, Bundle().cpus(0.001)}; }
 
 // `at_once` is the number of concurrent requests.
 double gang_rate(int at_once) {
   constexpr int kGangs = 4000;
   double begin = seconds_now();
   for (int made = 0; made < kGangs; made += at_once) {
-    std::vector<Gang> gangs;
+    std::vector<PlacementGroup> gangs;
     std::vector<Future<std::vector<std::string>>> placed;
     for (int i = 0; i < at_once; ++i) {
       gangs.push_back(small_gang());

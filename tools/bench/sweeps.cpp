@@ -44,7 +44,7 @@ double functions_per_second() {
   constexpr int kTrials = 50'000;
   SweepDirectory directory;
   sweep::Sweep all;
-  all.uniform("x", 0, 1).uniform("y", 0, 1).minimize("loss").trials(kTrials).folder(directory.path());
+  all.uniform("x", 0, 1).uniform("y", 0, 1).minimize("loss").trials(kTrials).directory(directory.path());
   double begun = seconds_now();
   if (all.run<&trivial>().complete != kTrials) throw std::runtime_error("trials were lost");
   return kTrials / (seconds_now() - begun);
@@ -72,7 +72,7 @@ double programs_per_second() {
 double hundred_trials() {
   SweepDirectory directory;
   sweep::Sweep all;
-  all.uniform("x", 0, 1).uniform("y", 0, 1).minimize("loss").searcher("tpe").trials(100).folder(
+  all.uniform("x", 0, 1).uniform("y", 0, 1).minimize("loss").searcher("tpe").trials(100).directory(
       directory.path());
   double begun = seconds_now();
   if (all.run<&trivial>().complete != 100) throw std::runtime_error("trials were lost");

@@ -38,7 +38,7 @@ class Perceptron : public Model {
   }
   std::vector<Parameter> parameters() override { return {{"inner", inner_}, {"outer", outer_}}; }
   std::uint64_t samples() const override { return kSamples; }
-  Numbers evaluate() override { return {}; }
+  Metrics evaluate() override { return {}; }
   double gradients(const Batch& batch, const std::vector<Tensor>& sums) override {
     const float *inner = inner_.span<float>().data(), *outer = outer_.span<float>().data();
     float *to_inner = sums[0].span<float>().data(), *to_outer = sums[1].span<float>().data();
@@ -69,7 +69,7 @@ constexpr std::uint64_t kSteps = 4000, kUnmeasured = 500;
 double step_us() {
   double begin = 0, end = 0;
   std::uint64_t first = 0, last = 0;
-  auto trainer = Trainer().ranks(2).batch(kBatch).steps(kSteps).averaging(Averaging::fast);
+  auto trainer = Trainer().ranks(2).batch_size(kBatch).steps(kSteps).averaging(Averaging::fast);
   trainer.on_progress([&](const Progress& now) {
     (begin == 0 && now.step >= kUnmeasured ? begin : end) = seconds_now();
     (first == 0 && now.step >= kUnmeasured ? first : last) = now.step;
@@ -138,7 +138,7 @@ double by_hand_us() {
 // Returns the time from the SIGKILL of one of four ranks to the next step that all complete.
 double recovery_seconds() {
   double killed = 0, again = 0;
-  auto trainer = Trainer().ranks(4).cpus(0.25).batch(kBatch).steps(1'000'000).evaluate_every(1);
+  auto trainer = Trainer().ranks(4).cpus(0.25).batch_size(kBatch).steps(1'000'000).evaluate_every(1);
   struct Enough {};
   trainer.on_progress([&](const Progress& now) {
     if (killed == 0 && now.step >= 20) {

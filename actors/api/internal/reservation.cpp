@@ -20,7 +20,7 @@ std::optional<detail::Reservation> detail::reservation() {
   return out;
 }
 
-bool has_reserved_places() { return detail::reservation().has_value(); }
+bool has_reserved_bundles() { return detail::reservation().has_value(); }
 
 void detail::use_reservation(SpawnRequest& request) {
   if (request.seat.gang || request.detached || request.resources.empty()) return;

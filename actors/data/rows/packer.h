@@ -6,7 +6,7 @@
 #include <span>
 #include <vector>
 
-#include "troupe/tokeniser.h"
+#include "troupe/tokenizer.h"
 
 namespace troupe::data {
 

@@ -228,7 +228,7 @@ class BlockEncoder {
 
   const Record& settings_;
   bool is_model_;
-  std::optional<Tokeniser> native_;
+  std::optional<Tokenizer> native_;
   std::optional<Pattern> special_tokens_;
   std::vector<EncodedRecord> encoded_;
   std::string native_texts_;

@@ -11,7 +11,7 @@
 #include "actors/data/text/utf8.h"
 
 namespace troupe::data {
-Steps::Steps(const std::vector<detail::Step>& steps, bool are_texts, const Tokeniser* tried)
+Steps::Steps(const std::vector<detail::Step>& steps, bool are_texts, const Tokenizer* tried)
     : are_texts_(are_texts), tried_(tried) {
   for (const detail::Step& step : steps) {
     bool is_function = step.kind == detail::StepKind::function;

@@ -16,7 +16,7 @@ class Steps {
  public:
   // `are_texts` is true if all records are known to be UTF-8 without null bytes. If `tried` is set, it
   // encodes each result, and a record that it rejects is malformed.
-  Steps(const std::vector<detail::Step>& steps, bool are_texts, const Tokeniser* tried);
+  Steps(const std::vector<detail::Step>& steps, bool are_texts, const Tokenizer* tried);
   void take(RawRecord& record, Block& out);  // Appends the result as text.
 
  private:
@@ -28,7 +28,7 @@ class Steps {
   };
   std::vector<Step> steps_;
   bool are_texts_;
-  const Tokeniser* tried_;
+  const Tokenizer* tried_;
   std::size_t width_ = 0;  // The digests per text.
   std::vector<Digest> digests_;
 };

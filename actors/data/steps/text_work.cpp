@@ -13,7 +13,7 @@ namespace troupe::data {
 namespace {
 
 Block block_of_text(const Plan& plan, std::string_view text, const Layout& layout, bool tries_each) {
-  std::optional<Tokeniser> tokenizer;
+  std::optional<Tokenizer> tokenizer;
   if (plan.tokenizer) tokenizer.emplace(tokenizer_of(plan.tokenizer));
   // Checking the whole text saves a check of each record. But JSON can escape a null byte.
   bool are_texts = layout.format != Format::json_lines && is_utf8(text) && text.find('\0') == text.npos;
@@ -51,13 +51,13 @@ Block process_texts(const Plan& plan, std::string_view text, const Layout& layou
   }
 }
 
-Tokeniser tokenizer_of(const ObjectRef<std::string>& json) {
+Tokenizer tokenizer_of(const ObjectRef<std::string>& json) {
   static std::mutex mutex;
   static ObjectId last;
-  static std::optional<Tokeniser> known;
+  static std::optional<Tokenizer> known;
   std::lock_guard lock(mutex);
   if (!known || last != json.id()) {
-    known.emplace(Tokeniser::parse(std::string(*json.get())));
+    known.emplace(Tokenizer::parse(std::string(*json.get())));
     last = json.id();
   }
   return *known;

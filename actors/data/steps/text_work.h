@@ -10,7 +10,7 @@
 namespace troupe::data {
 
 // Returns the parsed tokenizer. The last one is cached.
-Tokeniser tokenizer_of(const ObjectRef<std::string>& json);
+Tokenizer tokenizer_of(const ObjectRef<std::string>& json);
 
 // The origins in the result have only a line. Throws the errors of the tokenizer.
 Block process_texts(const Plan& plan, std::string_view text, const Layout& layout);

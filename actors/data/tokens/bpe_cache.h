@@ -11,7 +11,7 @@
 #include <span>
 #include <string_view>
 
-#include "troupe/tokeniser.h"
+#include "troupe/tokenizer.h"
 
 namespace troupe::data {
 

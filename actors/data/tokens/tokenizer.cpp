@@ -1,7 +1,7 @@
+#include "troupe/tokenizer.h"
 #include "actors/support/checked.h"
 #include "core/os/files.h"
 #include "core/text/strings.h"
-#include "troupe/tokeniser.h"
 
 #include <fmt/core.h>
 
@@ -22,7 +22,7 @@ void check_token(Token token, std::uint32_t size) {
 
 }  // namespace
 
-struct Tokeniser::State {
+struct Tokenizer::State {
   explicit State(std::string its_json) : json(std::move(its_json)) {
     try {
       native.emplace(json);
@@ -47,48 +47,48 @@ struct Tokeniser::State {
   std::string reason;
 };
 
-Tokeniser Tokeniser::parse(std::string json) {
-  return Tokeniser(std::make_shared<const State>(std::move(json)));
+Tokenizer Tokenizer::parse(std::string json) {
+  return Tokenizer(std::make_shared<const State>(std::move(json)));
 }
 
-Tokeniser Tokeniser::load(const std::string& path) {
+Tokenizer Tokenizer::load(const std::string& path) {
   auto text = read_file(path);
   if (!text || text->empty())
     throw_failure(Error(ErrorKind::not_found, fmt::format("cannot read a tokenizer from {}", path)));
   return parse(*text);
 }
 
-void Tokeniser::save(const std::string& path) const {
+void Tokenizer::save(const std::string& path) const {
   std::ofstream out(path, std::ios::binary);
   if (!(out << state_->json).flush()) throw_failure(system_error(errno, "cannot write " + path));
 }
 
-const std::string& Tokeniser::json() const { return state_->json; }
-std::uint32_t Tokeniser::size() const {
+const std::string& Tokenizer::json() const { return state_->json; }
+std::uint32_t Tokenizer::size() const {
   return state_->native ? static_cast<std::uint32_t>(state_->native->form().tokens.size())
                         : state_->package->size();
 }
 
-std::vector<Token> Tokeniser::encode(std::string_view text) const {
+std::vector<Token> Tokenizer::encode(std::string_view text) const {
   std::vector<Token> out;
   out.reserve(text.size() / 4);  // This is typical of English.
   encode(text, out);
   return out;
 }
 
-void Tokeniser::encode(std::string_view text, std::vector<Token>& to) const {
+void Tokenizer::encode(std::string_view text, std::vector<Token>& to) const {
   if (state_->native) return state_->native->encode(text, to);
   std::uint64_t end = text.size();
   state_->package->encode(text, {&end, 1}, to);
 }
 
-void Tokeniser::encode(std::string_view texts, std::span<std::uint64_t> ends, std::vector<Token>& to) const {
+void Tokenizer::encode(std::string_view texts, std::span<std::uint64_t> ends, std::vector<Token>& to) const {
   if (!std::is_sorted(ends.begin(), ends.end()) || (!ends.empty() && ends.back() > texts.size()))
     throw_invalid("encode(): ends must be sorted and at most the size of texts ({})", texts.size());
   state_->native ? state_->native->encode(texts, ends, to) : state_->package->encode(texts, ends, to);
 }
 
-const std::string& Tokeniser::bytes(Token token) const {
+const std::string& Tokenizer::bytes(Token token) const {
   check_token(token, size());
   if (state_->native) return state_->native->form().tokens[token];
   auto added = std::ranges::find(state_->added(), token, &AddedToken::token);
@@ -96,7 +96,7 @@ const std::string& Tokeniser::bytes(Token token) const {
   throw_invalid("only the tokens of byte-level BPE stand for fixed bytes; use decode() with this tokenizer");
 }
 
-std::string Tokeniser::decode(std::span<const Token> tokens) const {
+std::string Tokenizer::decode(std::span<const Token> tokens) const {
   if (state_->package) {
     for (Token token : tokens) check_token(token, size());
     return state_->package->decode(tokens);
@@ -106,11 +106,11 @@ std::string Tokeniser::decode(std::span<const Token> tokens) const {
   return out;
 }
 
-std::optional<Token> Tokeniser::find(std::string_view text) const {
+std::optional<Token> Tokenizer::find(std::string_view text) const {
   return state_->native ? state_->native->find(text) : state_->package->find(text);
 }
 
-Token Tokeniser::end() const {
+Token Tokenizer::eos_id() const {
   for (const char* name : {"<|endoftext|>", "<|end_of_text|>", "</s>", "<eos>", "[SEP]"})
     for (const AddedToken& one : state_->added())
       if (one.text == name) return one.token;
@@ -134,18 +134,18 @@ Token Tokeniser::end() const {
 
 std::string TokenReader::add_in_context(Token token) {
   context_.push_back(token);
-  std::string text = tokeniser_.decode(context_);
+  std::string text = tokenizer_.decode(context_);
   if (text.size() <= rest_.size() || text.ends_with("\uFFFD")) return {};
   text.erase(0, rest_.size());
   context_.erase(context_.begin(), context_.begin() + static_cast<std::ptrdiff_t>(returned_tokens_));
   returned_tokens_ = context_.size();
-  rest_ = tokeniser_.decode(context_);
+  rest_ = tokenizer_.decode(context_);
   return text;
 }
 
 std::string TokenReader::add(Token token) {
-  if (tokeniser_.state_->package) return add_in_context(token);
-  rest_ += tokeniser_.bytes(token);
+  if (tokenizer_.state_->package) return add_in_context(token);
+  rest_ += tokenizer_.bytes(token);
   std::size_t whole = rest_.size() - unfinished(rest_);
   std::string out = rest_.substr(0, whole);
   rest_.erase(0, whole);

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "troupe/tokeniser.h"
+#include "troupe/tokenizer.h"
 
 namespace troupe::data {
 

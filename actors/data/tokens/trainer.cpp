@@ -128,7 +128,7 @@ class Learning {
 
 }  // namespace
 
-void TokeniserLearner::add(std::string_view text) {
+void TokenizerTrainer::add(std::string_view text) {
   static const Pattern words{std::string(kWords)};
   words.cut(text, [this](std::string_view word, bool) {
     if (word.size() <= kLongestWord) ++words_[std::string(word)];
@@ -139,10 +139,10 @@ void TokeniserLearner::add(std::string_view text) {
   words_after_pruning_ = words_.size();
 }
 
-Tokeniser TokeniserLearner::learn(std::uint32_t size) const {
-  if (size <= kBytes)
-    throw_invalid("the vocabulary size must be > 256 because it includes all bytes, got {}", size);
-  return Tokeniser::parse(Learning(words_).learn(size));
+Tokenizer TokenizerTrainer::train(std::uint32_t vocab_size) const {
+  if (vocab_size <= kBytes)
+    throw_invalid("the vocabulary size must be > 256 because it includes all bytes, got {}", vocab_size);
+  return Tokenizer::parse(Learning(words_).learn(vocab_size));
 }
 
 }  // namespace troupe::data

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "actors/data/tokens/pattern.h"
-#include "troupe/tokeniser.h"
+#include "troupe/tokenizer.h"
 
 namespace troupe::data {
 

@@ -97,7 +97,7 @@ PyGang gang_with_id(std::uint64_t id, int size) {
   encode(to, id);
   encode(to, size);
   Reader from(to.bytes());
-  return PyGang(detail::decode_one<Gang>(from));
+  return PyGang(detail::decode_one<PlacementGroup>(from));
 }
 
 PyMailbox copy_directory(const nb::bytes& source, const nb::bytes& target,

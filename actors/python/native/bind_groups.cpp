@@ -32,8 +32,9 @@ void create_gang(PyGang* self, const std::vector<std::map<std::string, double>>&
   for (std::size_t i = 0; i < amounts.size(); ++i) {
     for (const auto& [resource, amount] : amounts[i]) bundles[i].resource(resource, amount);
   }
-  const GangOptions options = with_strategy(GangOptions().name(name).detached(is_detached), strategy);
-  new (self) PyGang(without_gil([&] { return Gang(bundles, options); }));
+  const PlacementGroupOptions options =
+      with_strategy(PlacementGroupOptions().name(name).detached(is_detached), strategy);
+  new (self) PyGang(without_gil([&] { return PlacementGroup(bundles, options); }));
 }
 
 nb::object when_placed(PyGang& self, nb::handle result) {
@@ -148,7 +149,7 @@ void bind_collectives(nb::class_<PyGroup>& type) {
 
 }  // namespace
 
-GangOptions with_strategy(GangOptions options, const std::string& strategy) {
+PlacementGroupOptions with_strategy(PlacementGroupOptions options, const std::string& strategy) {
   if (strategy == "SPREAD")
     options.spread();
   else if (strategy == "STRICT_PACK")

@@ -9,7 +9,7 @@
 
 namespace troupe::python {
 
-using PyGang = InSession<Gang>;
+using PyGang = InSession<PlacementGroup>;
 
 void bind_references(nb::module_& module);
 void bind_callables(nb::module_& module);
@@ -21,7 +21,7 @@ void bind_data(nb::module_& module);
 void bind_train(nb::module_& module);
 
 // Takes Ray's name of a strategy, such as PACK. Throws ValueError for another text.
-GangOptions with_strategy(GangOptions options, const std::string& strategy);
+PlacementGroupOptions with_strategy(PlacementGroupOptions options, const std::string& strategy);
 
 // Throws ValueError for a negative number. A very long time counts as a century.
 std::chrono::nanoseconds duration_of(double seconds, const char* name);

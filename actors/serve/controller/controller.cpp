@@ -164,7 +164,7 @@ void Controller::poll_gateways() {
       }
       Wanted wanted = state_.wanted();
       wanted.keys = opened.options.keys;
-      one.answer = one.gateway.with(CallOptions().deadline(10s)).call<&Gateway::apply>(wanted);
+      one.answer = one.gateway.with(CallOptions().timeout(10s)).call<&Gateway::apply>(wanted);
     } catch (const Failure& failure) {
       one.failure = failure.error().message;
       one.view = {};

@@ -105,7 +105,7 @@ class LinkedWorker final : public Worker {
     return to_values(std::move(response));
   }
 
-  void generate(const std::string& request, const OnPiece& on_piece) override {
+  void generate(const std::string& request, const OnChunk& on_piece) override {
     if (!operations_.contains("generate")) return worker_->generate(request, on_piece);
     std::unique_ptr<EngineCall> call = link_->start({.path = "", .body = request, .head = "generate"});
     for (EnginePart part = next_part(*call); part.state == EnginePart::State::more && on_piece(part.data);)

@@ -3,7 +3,7 @@
 
 namespace troupe::serve {
 
-void Model::generate(const std::string& /*request*/, const OnPiece& /*on_piece*/) {
+void Model::generate(const std::string& /*request*/, const OnChunk& /*on_piece*/) {
   throw BadRequest("this model does not support text generation");
 }
 

@@ -38,7 +38,7 @@ class Worker {
   virtual const Signature& signature() const = 0;
   // These throw BadRequest if the model rejects the request, and Failure if it fails or has exited.
   virtual Values predict(const Values& inputs) = 0;
-  virtual void generate(const std::string& request, const OnPiece& on_piece) = 0;
+  virtual void generate(const std::string& request, const OnChunk& on_piece) = 0;
   virtual bool has_ended() = 0;
   virtual bool is_near() const { return true; }  // Workers on this machine are preferred.
   // If its node is being drained, returns the last time at which it may start a request.

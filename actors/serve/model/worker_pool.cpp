@@ -215,7 +215,7 @@ Values WorkerPool::predict(const Values& inputs) {
   return out;
 }
 
-void WorkerPool::generate(const std::string& request, const OnPiece& on_piece) {
+void WorkerPool::generate(const std::string& request, const OnChunk& on_piece) {
   with_worker([&](Worker& worker) { worker.generate(request, on_piece); });
 }
 

@@ -29,7 +29,7 @@ class WorkerPool final : public Model {
   ~WorkerPool() override;
   const Signature& signature() const override { return signature_; }
   Values predict(const Values& inputs) override;
-  void generate(const std::string& request, const OnPiece& on_piece) override;
+  void generate(const std::string& request, const OnChunk& on_piece) override;
   // A pool that was resized to zero is ready, because it starts a worker on demand.
   bool is_ready() const override;
 

@@ -131,7 +131,7 @@ Values EngineProcess::predict(const Values& inputs) {
   return to_values(Response{std::move(response.data), "application/json", response.status});
 }
 
-void EngineProcess::generate(const std::string& /*request*/, const OnPiece& /*on_piece*/) {
+void EngineProcess::generate(const std::string& /*request*/, const OnChunk& /*on_piece*/) {
   throw BadRequest(std::string(kOnlyOpenAiRoutes));
 }
 

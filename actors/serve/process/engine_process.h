@@ -30,7 +30,7 @@ class EngineProcess final : public Worker {
   const Signature& signature() const override { return signature_; }
   // It takes only plain HTTP requests (protocol/plain.h), for the warm-up and the replay.
   Values predict(const Values& inputs) override;
-  void generate(const std::string& request, const OnPiece& on_piece) override;
+  void generate(const std::string& request, const OnChunk& on_piece) override;
   bool has_ended() override { return has_ended_; }
   std::shared_ptr<Engine> engine() const override { return engine_; }
 

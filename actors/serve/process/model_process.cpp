@@ -140,7 +140,7 @@ struct ModelProcess::State {
   }
 };
 
-void ModelProcess::generate(const std::string& request, const OnPiece& on_piece) {
+void ModelProcess::generate(const std::string& request, const OnChunk& on_piece) {
   State& now = *state_;
   ordered_json answer = now.ask(Route::generate, {{"generate", ordered_json::parse(request)}});
   while (answer.contains("piece")) {

@@ -32,7 +32,7 @@ class ModelProcess final : public Worker {
 
   const Signature& signature() const override;
   Values predict(const Values& inputs) override;
-  void generate(const std::string& request, const OnPiece& on_piece) override;
+  void generate(const std::string& request, const OnChunk& on_piece) override;
   bool has_ended() override;
   bool generates() const override;
   OpenPipe pipe() const override;

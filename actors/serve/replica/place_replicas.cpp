@@ -87,13 +87,13 @@ class PlacedReplica final : public Worker {
     // The actor enforces these limits itself, and may have to restart the model's process within a call.
     call_timeout_ = kMaxLoadExtension * options.limits.load + options.limits.warmup + options.limits.hang;
     is_near_ = reservation_->location().machine == this_machine();
-    auto loaded = actor().with(CallOptions().deadline(call_timeout_)).call<&Replica::load>(record, options);
+    auto loaded = actor().with(CallOptions().timeout(call_timeout_)).call<&Replica::load>(record, options);
     while (!loaded.wait_for(kPlacementPollInterval)) {
       has_died_ = unwanted.stop_requested();  // Only killing the actor interrupts the load.
       throw_if_unwanted(unwanted);
     }
     signature_ = loaded.get();
-    ReplicaState state = actor().with(CallOptions().deadline(call_timeout_)).call<&Replica::state>().get();
+    ReplicaState state = actor().with(CallOptions().timeout(call_timeout_)).call<&Replica::state>().get();
     generates_ = state.generates;
     if (state.has_pipe) pipe_ = std::bind_front(open_remote_pipe, actor());
     drain_timeout_ = options.limits.drain;
@@ -127,13 +127,13 @@ class PlacedReplica final : public Worker {
 
   Values predict(const Values& inputs) override {
     try {
-      return actor().with(CallOptions().deadline(call_timeout_)).call<&Replica::predict>(inputs).get();
+      return actor().with(CallOptions().timeout(call_timeout_)).call<&Replica::predict>(inputs).get();
     } catch (const Failure&) {
       rethrow();
     }
   }
 
-  void generate(const std::string& request, const OnPiece& on_piece) override {
+  void generate(const std::string& request, const OnChunk& on_piece) override {
     try {
       auto pieces = actor().call<&Replica::generate>(request);
       while (auto piece = pieces.next())
@@ -154,7 +154,7 @@ class PlacedReplica final : public Worker {
       engine_->set_ready(state.max_concurrency > 0);
       has_died_ = state.has_failed;  // The pool then loads a replica itself, and learns why that fails.
     }
-    state_ = actor().with(CallOptions().deadline(call_timeout_)).call<&Replica::state>();
+    state_ = actor().with(CallOptions().timeout(call_timeout_)).call<&Replica::state>();
   } catch (const Failure&) {
     has_died_ = true;
   }

@@ -300,10 +300,10 @@ void SweepController::take_back(std::uint32_t trial, std::uint32_t attempt, cons
     DirectoryTransfer(directory_).receive_trial(trial, archive_blob, trial_directory_of(directory_, trial));
 }
 
-Outcome SweepController::outcome() const {
+Result SweepController::outcome() const {
   View view = view_of(*plan_, *state_, curves_);
-  Outcome out{{}, view.begun, view.complete,  view.stopped, view.failed,
-              0,  directory_, view.timed_out, view.diverged};
+  Result out{{}, view.begun, view.complete,  view.stopped, view.failed,
+             0,  directory_, view.timed_out, view.diverged};
   for (const TrialState& trial : state_->trials()) out.steps += trial.step - trial.inherited_steps;
   auto summarize = [&](const TrialState& trial) {
     return Best{trial.number, trial.value, to_json(plan_->parameters(trial.number, trial.at)),

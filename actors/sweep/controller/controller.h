@@ -42,7 +42,7 @@ class SweepController {
   View view();
   // Updates the dashboard and the result files now. The driver of an interrupted sweep calls it last.
   void publish();
-  Outcome outcome() const;
+  Result outcome() const;
   void close(const std::string& why);
   // Assigns no more trials and interrupts the running ones, except those that are saving their files. The
   // driver waits for those only briefly.

@@ -162,7 +162,7 @@ class TorchModel : public Model {
 // Copies the trained state dict into a module with the same architecture. Throws InvalidArgument if the
 // module lacks one of the tensors or has it with a different shape. Tensors that only the module has keep
 // their values, and a warning names them.
-inline void copy_into(torch::nn::Module& module, const Outcome& outcome) {
+inline void copy_into(torch::nn::Module& module, const Result& outcome) {
   if (outcome.parameters.empty())
     detail::reject(
         "the result has no parameters, because return_parameters(false) was set; export its checkpoint "

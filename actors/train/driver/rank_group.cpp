@@ -59,21 +59,21 @@ RankGroup::RankGroup(const detail::Recipe& recipe, const Settings& settings)
   // The ranks of a tensor-parallel group share a bundle, and so a node.
   auto per_bundle = static_cast<int>(settings.parallel.tensor);
   // A gang may have to wait beside a job's reservation, so the ranks use no gang if possible.
-  if (!has_reserved_places() || settings.parallel.divides_model() || !settings.topology.required.empty()) {
+  if (!has_reserved_bundles() || settings.parallel.divides_model() || !settings.topology.required.empty()) {
     Bundle bundle;
     bundle.cpus(settings.cpus * per_bundle).gpus(settings.gpus * per_bundle);
-    gang_ = Gang(count / per_bundle, bundle, gang_options_of(settings));
+    gang_ = PlacementGroup(count / per_bundle, bundle, gang_options_of(settings));
   }
   auto seat = [&](int i) {
-    return with_rank_resources(gang_.size() > 0 ? gang_.seat(i / per_bundle) : ActorOptions(), settings);
+    return with_rank_resources(gang_.size() > 0 ? gang_.bundle(i / per_bundle) : ActorOptions(), settings);
   };
   for (int i = 0; i < count; ++i)
     required_.push_back(spawn<Rank>(seat(i), recipe, settings, static_cast<std::uint32_t>(i)));
   wait_for_resources();
   for (std::uint32_t i = settings.ranks; i < settings.most_ranks; ++i) {
     Extra& extra = extras_.emplace_back();
-    extra.gang = Gang(1, Bundle().cpus(settings.cpus).gpus(settings.gpus), elastic_gang_options());
-    extra.rank = spawn<Rank>(with_rank_resources(extra.gang.seat(0), settings), recipe, settings, i);
+    extra.gang = PlacementGroup(1, Bundle().cpus(settings.cpus).gpus(settings.gpus), elastic_gang_options());
+    extra.rank = spawn<Rank>(with_rank_resources(extra.gang.bundle(0), settings), recipe, settings, i);
     prepare(extra);
   }
 }
@@ -136,25 +136,26 @@ bool RankGroup::has_more() {
 bool RankGroup::prepare_replacement(std::size_t rank) {
   constexpr auto kSpareRetryDelay = 10s;
   bool can_move = rank < required_.size() && !replacements_.contains(rank) &&
-                  settings_.topology.required.empty() && !has_reserved_places();
+                  settings_.topology.required.empty() && !has_reserved_bundles();
   if (!can_move || (spare_ && spare_->index != rank)) spare_.reset();
   auto now = std::chrono::steady_clock::now();
   if (!can_move || (!spare_ && now < next_spare_request_)) return false;
   if (!spare_) {
     next_spare_request_ = now + kSpareRetryDelay;
     Bundle bundle = Bundle().cpus(settings_.cpus).gpus(settings_.gpus);
-    Gang gang;
+    PlacementGroup gang;
     try {
       // A gang that must wait could preempt other work, or launch a node.
       if (!fits_on_other_node(views_[rank].node, bundle)) return false;
-      gang = Gang(1, bundle, GangOptions().priority(kElasticPriority).exclude_node(views_[rank].node));
+      gang = PlacementGroup(
+          1, bundle, PlacementGroupOptions().priority(kElasticPriority).exclude_node(views_[rank].node));
       if (!gang.placed().wait_for(kTimeout)) return false;
     } catch (const Failure&) {
       return false;
     }
     // After any failure, the rank returns to its original bundle, which is still reserved.
-    auto actor = spawn<Rank>(with_rank_resources(gang.seat(0), settings_).max_restarts(0), recipe_, settings_,
-                             static_cast<std::uint32_t>(rank));
+    auto actor = spawn<Rank>(with_rank_resources(gang.bundle(0), settings_).max_restarts(0), recipe_,
+                             settings_, static_cast<std::uint32_t>(rank));
     spare_ = Spare{rank, gang, actor, actor.call<&Rank::prepare>()};
   }
   if (!spare_->prepared.ready()) return false;
@@ -235,7 +236,7 @@ void RankGroup::add_required(std::string& problem) {
     std::size_t rank = all.size();
     std::optional<Prepared> prepared = result_of(call, problem);
     if (!prepared && replacements_.erase(rank) > 0)
-      required_[rank] = spawn<Rank>(with_rank_resources(gang_.seat(static_cast<int>(rank)), settings_),
+      required_[rank] = spawn<Rank>(with_rank_resources(gang_.bundle(static_cast<int>(rank)), settings_),
                                     recipe_, settings_, static_cast<std::uint32_t>(rank));
     all.push_back(prepared.value_or(Prepared()));
   }

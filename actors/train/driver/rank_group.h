@@ -68,14 +68,14 @@ class RankGroup {
  private:
   // An elastic rank, whose resources other jobs may take.
   struct Extra {
-    Gang gang;
+    PlacementGroup gang;
     Handle<Rank> rank;
     Future<Prepared> prepared;  // When it is ready, the rank can join.
     bool has_joined = false;
   };
   struct Spare {
     std::size_t index = 0;
-    Gang gang;
+    PlacementGroup gang;
     Handle<Rank> rank;
     Future<Prepared> prepared;
   };
@@ -117,11 +117,11 @@ class RankGroup {
 
   const detail::Recipe& recipe_;
   Settings settings_;
-  Gang gang_;
+  PlacementGroup gang_;
   std::vector<Handle<Rank>> required_;
   std::vector<Extra> extras_;
   std::optional<Spare> spare_;
-  std::map<std::size_t, Gang> replacements_;  // By rank.
+  std::map<std::size_t, PlacementGroup> replacements_;  // By rank.
   std::chrono::steady_clock::time_point next_spare_request_;
   std::vector<Handle<Rank>> ranks_;  // The current group: the required ranks, then elastic ranks.
   std::vector<RankView> views_;

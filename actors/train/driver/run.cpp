@@ -39,8 +39,8 @@ TrainingRun::TrainingRun(const detail::Recipe& recipe, const Settings& settings,
 
 TrainingRun::~TrainingRun() {
   notice_->is_over = notice_->may_exit = true;
-  raise_alarm("slow_rank", "");
-  raise_alarm("checkpoint_failed", "");
+  raise_alert("slow_rank", "");
+  raise_alert("checkpoint_failed", "");
 }
 
 // Runs `work`, and counts its duration as time lost to that cause.
@@ -170,7 +170,7 @@ void TrainingRun::replace_straggler() {
   });
 }
 
-bool TrainingRun::finish(Outcome& out) {
+bool TrainingRun::finish(Result& out) {
   if (!save_final_checkpoint()) return false;
   notice_->may_exit = true;
   bool is_lost = checkpoint_manager_.has_directory() && !is_saved();
@@ -202,8 +202,8 @@ bool TrainingRun::finish(Outcome& out) {
   throw CheckpointError(error, std::move(out));
 }
 
-Outcome TrainingRun::run() {
-  Outcome out;
+Result TrainingRun::run() {
+  Result out;
   for (bool is_done = false; !is_done;) {
     if (!is_formed_)
       charge(has_begun_ ? "recovery" : "startup", [&] { form(); });

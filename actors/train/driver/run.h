@@ -25,7 +25,7 @@ class TrainingRun {
               const detail::Extensions& extensions);
   ~TrainingRun();
   // Blocks the calling thread. Errors: as Trainer::run().
-  Outcome run();
+  Result run();
 
  private:
   // The methods that return bool return false if a rank was lost.
@@ -53,7 +53,7 @@ class TrainingRun {
   void update_progress();
   void show_progress();
   void sample();
-  bool finish(Outcome& out);
+  bool finish(Result& out);
 
   Settings settings_;
   const detail::Callbacks& callbacks_;

@@ -76,7 +76,7 @@ void TrainingRun::update_progress() {
   // The ranks of a divided model wait for each other within a pass, so their times reveal no straggler.
   auto slow = settings_.parallel.divides_model() ? std::nullopt : straggler_detector_.observe(seconds);
   progress_.slow = slow ? describe_straggler(*slow, progress_.ranks[slow->rank]) : std::string();
-  raise_alarm("slow_rank", progress_.slow);
+  raise_alert("slow_rank", progress_.slow);
   std::optional<std::size_t> slow_rank = slow ? std::optional(slow->rank) : std::nullopt;
   if (std::exchange(slow_rank_, slow_rank) != slow_rank) slow_since_ = steady_ms();
   status_publisher_.update(progress_);

@@ -94,7 +94,7 @@ void LoopRun::stop() {
   if (mailbox_) (void)std::exchange(mailbox_, {}).kill();
   state_.reset();
   notice_->may_exit = true;
-  raise_alarm("slow_rank", "");
+  raise_alert("slow_rank", "");
 }
 
 void LoopRun::start_ranks() {
@@ -218,7 +218,7 @@ void LoopRun::watch() {
     const std::optional<Straggler> slow = straggler_detector_.observe(*busy);
     const std::string message = slow ? describe_straggler(*slow, progress_.ranks[slow->rank]) : "";
     if (progress_.slow.empty() && slow) announce(message);
-    raise_alarm("slow_rank", progress_.slow = message);
+    raise_alert("slow_rank", progress_.slow = message);
     status_.update(progress_);
   }
 }

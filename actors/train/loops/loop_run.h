@@ -40,7 +40,7 @@ struct LoopOptions {
   std::string storage;
   std::uint32_t min_ranks = 1, max_ranks = 1;
   std::map<std::string, double> resources;  // Of each rank.
-  GangOptions gang;
+  PlacementGroupOptions gang;
   std::int64_t max_failures = 0;  // -1 is no limit.
   std::int64_t timeout_ms = 0;    // The longest that ranks wait for another.
   std::size_t kept_checkpoints = SIZE_MAX;

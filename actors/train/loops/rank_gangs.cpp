@@ -19,7 +19,7 @@ constexpr std::chrono::milliseconds kQuietWait = 5s, kWaitForExtras = 500ms, kRe
 }  // namespace
 
 RankGangs::RankGangs(std::uint32_t min_ranks, std::uint32_t max_ranks,
-                     const std::map<std::string, double>& resources, GangOptions options)
+                     const std::map<std::string, double>& resources, PlacementGroupOptions options)
     : min_ranks_(min_ranks), options_(std::move(options)), extras_(max_ranks - min_ranks) {
   for (const auto& [name, amount] : resources) bundle_.resource(name, amount);
 }
@@ -45,7 +45,7 @@ bool RankGangs::is_placed(Extra& extra, std::chrono::milliseconds wait) {
 }
 
 std::vector<ActorOptions> RankGangs::await_bundles() {
-  if (required_.size() == 0) required_ = Gang(static_cast<int>(min_ranks_), bundle_, options_);
+  if (required_.size() == 0) required_ = PlacementGroup(static_cast<int>(min_ranks_), bundle_, options_);
   const std::int64_t began = steady_ms();
   for (bool is_first = true;; is_first = false) {
     try {
@@ -69,7 +69,7 @@ std::vector<ActorOptions> RankGangs::await_bundles() {
   for (int i = 0; i < required_.size(); ++i) bundles.push_back(with_resources(required_.bundle(i)));
   for (Extra& extra : extras_) {
     extra = {extra.gang};  // It may have lost its node since the last answer.
-    if (extra.gang.size() == 0) extra.gang = Gang(1, bundle_, elastic_gang_options());
+    if (extra.gang.size() == 0) extra.gang = PlacementGroup(1, bundle_, elastic_gang_options());
   }
   used_extras_.clear();
   const std::int64_t end = steady_ms() + kWaitForExtras.count();
@@ -89,7 +89,7 @@ bool RankGangs::has_more() {
 }
 
 void RankGangs::give_up(std::size_t index) {
-  Gang& gang = index < min_ranks_ ? required_ : extras_[used_extras_.at(index - min_ranks_)].gang;
+  PlacementGroup& gang = index < min_ranks_ ? required_ : extras_[used_extras_.at(index - min_ranks_)].gang;
   if (gang.size() > 0) std::exchange(gang, {}).remove();
 }
 

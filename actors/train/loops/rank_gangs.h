@@ -15,7 +15,7 @@ namespace troupe::train {
 class RankGangs {
  public:
   RankGangs(std::uint32_t min_ranks, std::uint32_t max_ranks, const std::map<std::string, double>& resources,
-            GangOptions options);
+            PlacementGroupOptions options);
 
   // Waits for the required ranks, and returns the options of each rank that can start. Throws Infeasible if
   // the cluster could not hold the required ones at the start of the run. Later, it waits for lost nodes.
@@ -27,7 +27,7 @@ class RankGangs {
 
  private:
   struct Extra {
-    Gang gang;
+    PlacementGroup gang;
     Future<std::vector<std::string>> placed;
     std::int64_t asked_at_ms = 0;
   };
@@ -37,8 +37,8 @@ class RankGangs {
 
   std::uint32_t min_ranks_;
   Bundle bundle_;
-  GangOptions options_;
-  Gang required_;
+  PlacementGroupOptions options_;
+  PlacementGroup required_;
   std::vector<Extra> extras_;
   std::vector<std::size_t> used_extras_;
   bool has_started_ = false;

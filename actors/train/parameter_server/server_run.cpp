@@ -32,7 +32,7 @@ class ServerRun {
         calls_(settings.ranks) {
     std::vector<Bundle> bundles(settings.ranks, Bundle().cpus(settings.cpus).gpus(settings.gpus));
     bundles.insert(bundles.end(), options_.servers, Bundle().cpus(options_.cpus));
-    gang_ = Gang(bundles, gang_options_of(settings));
+    gang_ = PlacementGroup(bundles, gang_options_of(settings));
     auto placed = gang_.placed();
     if (!placed.wait_for(std::chrono::seconds(5)))
       announce("training is waiting for resources: " + gang_.waiting().get());
@@ -170,7 +170,7 @@ class ServerRun {
   const detail::Callbacks& callbacks_;
   ProgressTracker tracker_;
   Progress& progress_ = tracker_.progress;
-  Gang gang_;  // Its destructor also kills the actors.
+  PlacementGroup gang_;  // Its destructor also kills the actors.
   std::vector<Handle<ServerShard>> servers_;
   std::vector<Worker> workers_;
   std::vector<Future<WorkerStep>> calls_;           // By worker. That of an idle worker is not valid.

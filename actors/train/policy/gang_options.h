@@ -6,8 +6,8 @@
 
 namespace troupe::train {
 
-inline GangOptions gang_options_of(const Settings& settings) {
-  GangOptions options;
+inline PlacementGroupOptions gang_options_of(const Settings& settings) {
+  PlacementGroupOptions options;
   if (settings.spreads) options.spread();
   const TopologyRequest& topology = settings.topology;
   return options.require_topology(topology.required)
@@ -17,8 +17,8 @@ inline GangOptions gang_options_of(const Settings& settings) {
 // Any other work may preempt an elastic rank.
 inline constexpr int kElasticPriority = -1000;
 
-inline GangOptions elastic_gang_options() {
-  return GangOptions().priority(kElasticPriority).preemptible(std::chrono::seconds(10));
+inline PlacementGroupOptions elastic_gang_options() {
+  return PlacementGroupOptions().priority(kElasticPriority).preemptible(std::chrono::seconds(10));
 }
 
 }  // namespace troupe::train

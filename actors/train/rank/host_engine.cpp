@@ -26,7 +26,7 @@ void HostEngine::warn_about_shards() {
                     "smaller micro-batches",
                     settings_.pieces, settings_.shards));
   std::uint32_t shard_size = settings_.batch / settings_.shards;
-  bool has_buffers = !std::ranges::all_of(state_.parameters(), &Parameter::is_learnt);
+  bool has_buffers = !std::ranges::all_of(state_.parameters(), &Parameter::is_trainable);
   bool is_small = shard_size < (has_fixed_shards(settings_) ? 8 : 2);
   if (settings_.shards > 1 && (has_buffers || is_small))
     warn(

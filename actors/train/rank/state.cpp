@@ -64,7 +64,7 @@ State::State(std::vector<Parameter> parameters, const Settings& settings)
 std::vector<detail::StateTensor> State::tensors() const {
   std::vector<detail::StateTensor> tensors;
   for (const Parameter& tensor : everything_) {
-    auto role = tensor.is_learnt ? detail::TensorRole::parameter : detail::TensorRole::buffer;
+    auto role = tensor.is_trainable ? detail::TensorRole::parameter : detail::TensorRole::buffer;
     if (tensors.size() >= parameters_.size()) role = detail::TensorRole::optimizer;
     tensors.push_back({tensor.name, shape_of(tensor.value), DType::f32, role});
   }
@@ -115,7 +115,7 @@ double State::take_means(std::span<float> sums, float samples) const {
       one /= samples;
       squares += static_cast<double>(one) * one;
     }
-    if (parameter.is_learnt || !std::isfinite(squares)) squared_norm = squares;
+    if (parameter.is_trainable || !std::isfinite(squares)) squared_norm = squares;
   }
   return std::sqrt(squared_norm);
 }
@@ -133,9 +133,9 @@ bool State::step(std::span<float> sums, std::uint64_t samples, double rate) {
     auto lr = static_cast<float>(rate * options_[i].lr_scale);
     auto decay = static_cast<float>(options_[i].weight_decay);
     std::span<float> numbers = parameter.value.span<float>(), means = sums.subspan(at, numbers.size());
-    if (parameter.is_learnt && settings_.clip > 0 && norm > settings_.clip)
+    if (parameter.is_trainable && settings_.clip > 0 && norm > settings_.clip)
       for (float& one : means) one *= static_cast<float>(settings_.clip / norm);
-    if (!parameter.is_learnt)
+    if (!parameter.is_trainable)
       std::transform(numbers.begin(), numbers.end(), means.begin(), numbers.begin(), std::plus<>());
     else if (settings_.has_second)
       adamw(numbers, means.data(), at, lr, decay);

@@ -46,7 +46,7 @@ Sums::Sums(const Group& group, std::uint32_t rank, std::uint32_t ranks, const St
   for (Node node : own_) widest = std::max(widest, node.end - node.begin);
   for (std::uint32_t width = 1; width < 2 * widest; width *= 2) buffers_.push_back(make(state));
   if (ranks_ == 1) return;
-  bool at_first = settings_.averaging == Averaging::server;
+  bool at_first = settings_.averaging == Averaging::parameter_server;
   for (std::uint64_t other = 0; other <= ranks_; ++other)
     slices_.push_back(
         static_cast<std::int64_t>(at_first ? (other == 0 ? 0 : width_) : other * width_ / ranks_));
@@ -92,7 +92,7 @@ void Sums::exchange() {
   std::int64_t width = slices_[rank_ + 1] - slices_[rank_];
   if (width > 0) sum_nodes(all_, settings_.shards, in_.span<float>().data(), static_cast<std::size_t>(width));
   Tensor mine = in_.slice(0, 0, width);
-  if (settings_.averaging == Averaging::server) {
+  if (settings_.averaging == Averaging::parameter_server) {
     if (rank_ == 0) total_.flat.copy_from(mine);
     Tensor control =
         total_.flat.slice(0, static_cast<std::int64_t>(size_), static_cast<std::int64_t>(width_));

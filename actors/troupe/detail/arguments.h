@@ -122,13 +122,13 @@ auto when_there(Turn turn, Options options, F f, A&&... arguments) {
   }
   (std::index_sequence_for<A...>{});
   auto all = std::apply([](auto&... future) { return when_all(std::move(future)...); }, futures);
-  std::int64_t limit = options.deadline().count() > 0 ? limit_after(options.deadline()) : 0;
+  std::int64_t limit = options.timeout().count() > 0 ? limit_after(options.timeout()) : 0;
   fail_at(*all.state(), limit);
   auto result = std::move(all).then([options = std::move(options), limit, f = std::move(f),
                                      turn = std::move(turn), plain = std::move(plain)](auto there) mutable {
     typename Turn::Use use(turn);
     // The recomputation of a lost result gets the full timeout again.
-    if (limit != 0 && !may_hold_objects<Result>()) options.deadline(time_until(limit));
+    if (limit != 0 && !may_hold_objects<Result>()) options.timeout(time_until(limit));
     auto value = [&]<std::size_t I, class V>(std::integral_constant<std::size_t, I>, std::type_identity<V>) {
       if constexpr (is_waited<V>)
         return std::move(

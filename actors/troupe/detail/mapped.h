@@ -20,8 +20,6 @@ namespace troupe {
 enum class ResultOrder {
   input,       // Results come in the order of the input range.
   completion,  // Each result comes as soon as it is ready.
-  of_pieces = input,
-  as_done = completion
 };
 
 // Options of results_of() and ActorPool::map().

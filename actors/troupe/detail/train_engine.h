@@ -23,8 +23,6 @@
 
 namespace troupe::train::detail {
 
-using Metrics = Numbers;  // API levels below 3 lack train::Metrics.
-
 // A `constant` is only read for the result. It is neither saved nor copied between ranks.
 enum class TensorRole : std::uint8_t { parameter, buffer, frozen, optimizer, constant };
 

@@ -46,7 +46,7 @@ class Planner {
   bool expires_between_calls(const troupe::Handle<Log>& log, const troupe::Handle<Log>& stalled) {
     troupe::Promise<int> never;
     log.call<&Log::values>().get();
-    auto late = stalled.with(troupe::CallOptions().deadline(1ms)).call<&Log::add>(never.future());
+    auto late = stalled.with(troupe::CallOptions().timeout(1ms)).call<&Log::add>(never.future());
     auto due = std::chrono::steady_clock::now() + 1ms;
     while (std::chrono::steady_clock::now() < due) log.call<&Log::values>().get();
     for (int i = 0; i < 100 && !late.ready(); ++i) log.call<&Log::values>().get();
@@ -89,7 +89,7 @@ void held_calls() {
   auto behind = log.call<&Log::add>(2);
   auto canceled = log.call<&Log::add>(3);
   canceled.cancel();
-  auto late = log.with(troupe::CallOptions().deadline(20ms)).call<&Log::add>(4);
+  auto late = log.with(troupe::CallOptions().timeout(20ms)).call<&Log::add>(4);
   check(failure_of([&] { late.get(); }).kind == troupe::ErrorKind::deadline_exceeded,
         "a held call times out");
   std::thread([&] { log.call<&Log::add>(0).get(); }).join();

@@ -123,7 +123,7 @@ void slow_broadcast() {
   troupe::ActorPool<Member> pool(troupe::ActorOptions(), 1);
   auto loading = pool.call_all<&Member::hold>("loaded");
   await_gate("loaded.started");
-  auto impatient = pool.with(troupe::CallOptions().deadline(50ms)).call<&Member::apply>(1, 1);
+  auto impatient = pool.with(troupe::CallOptions().timeout(50ms)).call<&Member::apply>(1, 1);
   check(failure_of([&] { impatient.get(); }).kind == troupe::ErrorKind::deadline_exceeded,
         "the call times out");
   std::this_thread::sleep_for(6s);
@@ -134,7 +134,7 @@ void slow_broadcast() {
 void stuck_member() {
   troupe::ActorPool<Member> pool(troupe::ActorOptions(), 1);
   int first = pool.call<&Member::set_weight>(1).get();
-  auto stuck = pool.with(troupe::CallOptions().deadline(1s)).call<&Member::hold>("never");
+  auto stuck = pool.with(troupe::CallOptions().timeout(1s)).call<&Member::hold>("never");
   check(failure_of([&] { stuck.get(); }).kind == troupe::ErrorKind::deadline_exceeded, "the call times out");
   int next = pool.call<&Member::set_weight>(1).get();
   check(next != first || !is_open("never.started"), "the member is replaced");

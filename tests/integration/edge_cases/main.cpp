@@ -49,7 +49,7 @@ void call_options() {
   check(actor.with(CallOptions().retries(-1)).call<&EdgeCaseActor::survive>(2).get() == 3,
         "retries without limit");
   for (int seconds : {0, -1}) {
-    auto late = actor.with(CallOptions().deadline(std::chrono::seconds(seconds)));
+    auto late = actor.with(CallOptions().timeout(std::chrono::seconds(seconds)));
     check(failure_of([&] { late.call<&EdgeCaseActor::notes>().get(); }).kind == ErrorKind::deadline_exceeded,
           "no time left");
   }
@@ -69,15 +69,15 @@ void late_arguments() {
   troupe::Promise<int> promise;
   auto later = promise.future().share();
   for (auto time : {0ms, 20ms}) {
-    auto options = CallOptions().deadline(time);
+    auto options = CallOptions().timeout(time);
     check(is_late(actor.with(options).call<&EdgeCaseActor::survive>(later)), "of a method");
     check(is_late(pool->with(options).call<&EdgeCaseActor::survive>(later)), "of a pool");
     check(is_late(actor.with(options).call<&EdgeCaseActor::make>(later)), "of an object");
-    check(is_late(troupe::submit<&same>(troupe::FunctionOptions().deadline(time), later)), "of a function");
+    check(is_late(troupe::submit<&same>(troupe::FunctionOptions().timeout(time), later)), "of a function");
   }
-  check(is_late(actor.with(CallOptions().deadline(0s).recompute(1)).call<&EdgeCaseActor::make>(1U)),
+  check(is_late(actor.with(CallOptions().timeout(0s).recompute(1)).call<&EdgeCaseActor::make>(1U)),
         "of one that is recomputed");
-  auto in_time = actor.with(CallOptions().deadline(1h)).call<&EdgeCaseActor::survive>(later);
+  auto in_time = actor.with(CallOptions().timeout(1h)).call<&EdgeCaseActor::survive>(later);
   auto orphan = pool->call<&EdgeCaseActor::survive>(later);
   pool.reset();
   promise.set_value(0);
@@ -95,7 +95,7 @@ void last_items() {
 void late_answers() {
   for (auto isolation : {troupe::Isolation::process, troupe::Isolation::light}) {
     auto actor = spawn<EdgeCaseActor>(ActorOptions().isolation(isolation))
-                     .with(CallOptions().deadline(std::chrono::milliseconds(2)));
+                     .with(CallOptions().timeout(std::chrono::milliseconds(2)));
     for (int round = 0; round < 500; ++round)
       check(failure_of([&] { actor.call<&EdgeCaseActor::until_cancelled>().get(); }).kind ==
                 ErrorKind::deadline_exceeded,

@@ -96,7 +96,7 @@ void arguments() {
   none.push_back(submit<&fail>(2));
   failure_of([&] { (void)troupe::first_success(std::move(none)).get(); });
 
-  auto patient = troupe::spawn<Shop>(ActorOptions()).with(troupe::CallOptions().deadline(60s));
+  auto patient = troupe::spawn<Shop>(ActorOptions()).with(troupe::CallOptions().timeout(60s));
   check(patient.call<&Shop::sell>(5).get() == 5, "options that are kept");
 }
 

@@ -37,17 +37,17 @@ namespace {
 namespace fs = std::filesystem;
 using troupe::ActorOptions;
 using troupe::Durable;
-using troupe::JournalPlace;
+using troupe::JournalLocation;
 
 std::string scratch() {
   const char* folder = std::getenv("TMPDIR");
   return folder != nullptr ? folder : "/tmp";
 }
 
-JournalPlace shared() {
+JournalLocation shared() {
   std::string folder = scratch() + "/shared";
   ::mkdir(folder.c_str(), 0700);
-  return JournalPlace::shared(folder);
+  return JournalLocation::shared(folder);
 }
 
 // The files of an actor's journal, wherever below the scratch folder, and notes of them.
@@ -124,7 +124,7 @@ void killed(troupe::DurableActorOptions options, bool one_process) {
   }
 }
 
-void state(JournalPlace place, bool node_only) {
+void state(JournalLocation place, bool node_only) {
   auto ledger = troupe::spawn<Ledger>(
       ActorOptions().durable(Durable().journal(std::move(place)).snapshot_every(7)).cpus(0.5));
   // Made again before its first call, it has a journal in which nothing stands.
@@ -159,7 +159,7 @@ void state(JournalPlace place, bool node_only) {
 }
 
 // The machine of the actor dies: it goes on on the other one.
-void node_lost(JournalPlace place) {
+void node_lost(JournalLocation place) {
   constexpr int kCalls = 500;
   auto ledger =
       troupe::spawn<Ledger>(ActorOptions().durable(Durable().journal(std::move(place)).snapshot_every(100)));
@@ -194,13 +194,14 @@ const std::map<std::string, std::function<void()>>& durable_cases() {
       {"durable_shared", [] { killed(ActorOptions().durable(Durable().journal(shared())), false); }},
       {"durable_store",
        [] {
-         killed(ActorOptions().durable(Durable().journal(JournalPlace::store()).snapshot_every(300)), false);
+         killed(ActorOptions().durable(Durable().journal(JournalLocation::store()).snapshot_every(300)),
+                false);
        }},
       {"durable_shared_node_lost", [] { node_lost(shared()); }},
-      {"durable_store_node_lost", [] { node_lost(JournalPlace::store()); }},
-      {"durable_state_node", [] { state(JournalPlace::node(), true); }},
+      {"durable_store_node_lost", [] { node_lost(JournalLocation::store()); }},
+      {"durable_state_node", [] { state(JournalLocation::node(), true); }},
       {"durable_state_shared", [] { state(shared(), false); }},
-      {"durable_state_store", [] { state(JournalPlace::store(), false); }},
+      {"durable_state_store", [] { state(JournalLocation::store(), false); }},
   };
   return cases;
 }

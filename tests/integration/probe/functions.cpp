@@ -103,10 +103,10 @@ void results() {
   check(submit<[](int a, int b) { return a - b; }>(5, 3).get() == 2, "a lambda");
   check(submit<&length>(troupe::put(std::string(1000, 'x'))).get() == 1000, "a reference to an object");
   std::string first = directory() + "/threw";
-  check(submit<&refuse_first>(FunctionOptions().retries(2).after_exceptions(), first, 2).get() == 2,
+  check(submit<&refuse_first>(FunctionOptions().retries(2).retry_exceptions(), first, 2).get() == 2,
         "again after exceptions");
   auto sampler = troupe::spawn<Sampler>(troupe::ActorOptions(), 0);
-  auto persistent = sampler.with(troupe::CallOptions().retries(2).after_exceptions());
+  auto persistent = sampler.with(troupe::CallOptions().retries(2).retry_exceptions());
   check(persistent.call<&Sampler::refuse_twice>(7).get() == 7, "a method too");
   auto error = failure_of([&] { submit<&refuse>("no").get(); });
   check(error.kind == troupe::ErrorKind::actor_error && error.type == "std::out_of_range" &&
@@ -176,7 +176,7 @@ void ends() {
   waits.cancel();
   check(failure_of([&] { waits.get(); }).kind == troupe::ErrorKind::cancelled, "cancel");
   expect_file(directory() + "/first.ended");
-  auto late = submit<&until_cancelled>(FunctionOptions().deadline(200ms), directory() + "/second");
+  auto late = submit<&until_cancelled>(FunctionOptions().timeout(200ms), directory() + "/second");
   check(failure_of([&] { late.get(); }).kind == troupe::ErrorKind::deadline_exceeded, "a deadline");
   auto never = failure_of([&] { submit<&process>(FunctionOptions().resource("unicorns", 1)).get(); });
   check(never.kind == troupe::ErrorKind::infeasible, "what no node has: " + never.describe());
@@ -190,7 +190,7 @@ void pools() {
   for (int got : pool.map<&Sampler::sample>(pieces)) check(got == expected++, "results in order");
   check(expected == 600, "all of them");
   int sum = 0;
-  for (int got : pool.map<&Sampler::sample>(pieces, troupe::ResultOrder::as_done)) sum += got - 100;
+  for (int got : pool.map<&Sampler::sample>(pieces, troupe::ResultOrder::completion)) sum += got - 100;
   check(sum == 500 * 499 / 2, "and as they are done");
   std::set<int> processes;
   std::vector<Future<int>> where;

@@ -11,8 +11,8 @@ namespace probe {
 
 using namespace std::chrono_literals;
 using troupe::Bundle;
-using troupe::Gang;
-using troupe::GangOptions;
+using troupe::PlacementGroup;
+using troupe::PlacementGroupOptions;
 
 Seated::Seated(const std::string& file) {
   if (file.empty()) return;
@@ -31,17 +31,17 @@ namespace {
 void gangs() {
   std::set<std::string> places;
   {
-    Gang gang(4, Bundle().gpus(1), GangOptions().spread());
+    PlacementGroup gang(4, Bundle().gpus(1), PlacementGroupOptions().spread());
     check(gang.placed().get().size() == 4, "each bundle has a node");
     check(gang.waiting().get().empty(), "one that is placed does not wait");
     std::vector<troupe::Handle<Seated>> seated;
     seated.reserve(4);
-    for (int i = 0; i < 4; ++i) seated.push_back(troupe::spawn<Seated>(gang.seat(i), ""));
+    for (int i = 0; i < 4; ++i) seated.push_back(troupe::spawn<Seated>(gang.bundle(i), ""));
     for (auto& one : seated) places.insert(one.call<&Seated::place>().get());
     check(places.size() == 4, "each has a GPU of its own");
 
-    Gang next(2, Bundle().gpus(1));
-    auto early = troupe::spawn<Seated>(next.seat(), "");
+    PlacementGroup next(2, Bundle().gpus(1));
+    auto early = troupe::spawn<Seated>(next.bundle(), "");
     check(!next.waiting().get().empty(), "it says why it waits");
     auto placed = next.placed();
     check(!placed.ready(), "there is no room for the next one");
@@ -53,16 +53,16 @@ void gangs() {
   }
   // Each gang is requested while the actors of the previous gang are still terminating.
   for (int round = 0; round < 20; ++round) {
-    Gang gang(2, Bundle().cpus(0.5));
+    PlacementGroup gang(2, Bundle().cpus(0.5));
     std::vector<troupe::Handle<Seated>> seated;
-    for (int i : {0, 1}) seated.push_back(troupe::spawn<Seated>(gang.seat(i), ""));
+    for (int i : {0, 1}) seated.push_back(troupe::spawn<Seated>(gang.bundle(i), ""));
     for (auto& one : seated) one.call<&Seated::place>().get();
     for (auto& one : seated) (void)one.kill();
   }
-  Gang large(5, Bundle().gpus(1));
+  PlacementGroup large(5, Bundle().gpus(1));
   check(failure_of([&] { large.placed().get(); }).kind == troupe::ErrorKind::infeasible,
         "no cluster holds it");
-  Gang apart(2, Bundle().gpus(2), GangOptions().strict_spread());
+  PlacementGroup apart(2, Bundle().gpus(2), PlacementGroupOptions().strict_spread());
   auto nodes = apart.placed().get();
   check(nodes[0] != nodes[1], "each on a node of its own");
 }
@@ -71,13 +71,13 @@ void gangs() {
 void gangs_are_preempted() {
   const char* directory = std::getenv("PROBE_FOLDER");
   std::string file = std::string(directory == nullptr ? "." : directory) + "/warned";
-  Gang patient(2, Bundle().gpus(1), GangOptions().preemptible(20s));
-  auto saves = troupe::spawn<Seated>(patient.seat(0).max_restarts(-1), file);
-  auto light = troupe::spawn<Seated>(patient.seat(1).max_restarts(-1), "");
+  PlacementGroup patient(2, Bundle().gpus(1), PlacementGroupOptions().preemptible(20s));
+  auto saves = troupe::spawn<Seated>(patient.bundle(0).max_restarts(-1), file);
+  auto light = troupe::spawn<Seated>(patient.bundle(1).max_restarts(-1), "");
   check(saves.call<&Seated::incarnation>().get() == 1 && light.call<&Seated::incarnation>().get() == 1,
         "both run");
   {
-    Gang urgent(1, Bundle().gpus(2), GangOptions().priority(1));
+    PlacementGroup urgent(1, Bundle().gpus(2), PlacementGroupOptions().priority(1));
     urgent.placed().get();
     check(std::filesystem::exists(file), "whoever had to go was told before");
     check(!patient.waiting().get().empty(), "it waits again");

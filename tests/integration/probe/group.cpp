@@ -301,7 +301,8 @@ void group_loss(int restarts) {
 // Who never comes is named.
 void group_missing() {
   WorkerPool crew(3, ActorOptions());
-  auto group = troupe::make_group(crew.members, group_options().patience(std::chrono::milliseconds(1500)));
+  auto group =
+      troupe::make_group(crew.members, group_options().join_timeout(std::chrono::milliseconds(1500)));
   std::vector<troupe::Future<std::string>> joined;
   for (int i : {0, 1}) joined.push_back(crew.members[static_cast<std::size_t>(i)].call<&Member::join>(group));
   auto errors = failures_of(joined);

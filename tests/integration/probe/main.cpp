@@ -80,14 +80,14 @@ void api(ActorOptions options) {
         "a backtrace of the throw: " + (error.backtrace.empty() ? "none" : error.backtrace[0]));
   check(failure_of([&] { a.call<&Worker::circle>(a, b).get(); }).kind == troupe::ErrorKind::actor_error,
         "a cycle of blocking calls is an error");
-  check(failure_of([&] { a.with(CallOptions().deadline(100ms)).call<&Worker::sleep_ms>(400).get(); }).kind ==
+  check(failure_of([&] { a.with(CallOptions().timeout(100ms)).call<&Worker::sleep_ms>(400).get(); }).kind ==
             troupe::ErrorKind::deadline_exceeded,
         "a deadline");
   auto waiting = a.call<&Worker::wait_for_cancel>(20'000);
   std::this_thread::sleep_for(50ms);  // so that it runs; either way it ends early
   waiting.cancel();
   check(failure_of([&] { waiting.get(); }).kind == troupe::ErrorKind::cancelled, "cancel");
-  check(a.with(CallOptions().deadline(10s)).call<&Worker::total>().get() == 8,
+  check(a.with(CallOptions().timeout(10s)).call<&Worker::total>().get() == 8,
         "the actor has seen the cancel");
   std::string big(1 << 20, 'b');
   check(a.call<&Worker::echo>(big).get() == big, "a big argument and result");
@@ -261,7 +261,7 @@ void one_way() {
   auto busy = worker.call<&Worker::sleep_ms>(60'000);
   for (int i = 0; i < 10; ++i) worker.tell<&Worker::append>(i);
   failure_of(
-      [&] { worker.with(CallOptions().deadline(200ms)).call<&Worker::total>().get(); });  // all are sent
+      [&] { worker.with(CallOptions().timeout(200ms)).call<&Worker::total>().get(); });  // all are sent
   ::kill(pid, SIGKILL);
   eventually(
       [&] {
@@ -281,7 +281,7 @@ void careless_one_way() {
   int pid = worker.call<&Worker::pid>().get();
   auto busy = worker.call<&Worker::sleep_ms>(60'000);
   worker.tell<&Worker::append>(1);
-  failure_of([&] { worker.with(CallOptions().deadline(200ms)).call<&Worker::total>().get(); });
+  failure_of([&] { worker.with(CallOptions().timeout(200ms)).call<&Worker::total>().get(); });
   say("careless");
   ::kill(pid, SIGKILL);
   for (;;) ::pause();

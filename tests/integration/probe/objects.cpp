@@ -445,7 +445,7 @@ void objects_again() {
   }
   auto again = troupe::CallOptions().recompute(2);
   auto made = maker.with(again).call<&Keeper::make>(3, 100'000).get();
-  auto twice = maker.with(again.retries(1).after_exceptions()).call<&Keeper::doubled>(made).get();
+  auto twice = maker.with(again.retries(1).retry_exceptions()).call<&Keeper::doubled>(made).get();
   auto plain = maker.call<&Keeper::make>(4, 1000).get();
   auto first = twice.id();
   check(maker.call<&Keeper::sum>(twice).get() == 600'000, "made once");

@@ -173,7 +173,7 @@ void mutate() {
 
 // Calls to one durable actor, one after the other; those that failed may have been applied, once.
 struct Book {
-  explicit Book(troupe::JournalPlace place)
+  explicit Book(troupe::JournalLocation place)
       : ledger(troupe::spawn<Ledger>(
             ActorOptions().durable(troupe::Durable().journal(std::move(place)).snapshot_every(200)))),
         loop([this] { call(); }) {}
@@ -228,7 +228,7 @@ struct Book {
 // Durable actors with their journals in the store and on the node. Each line of input: some more calls of
 // both are acknowledged.
 void durable_outage() {
-  Book store(troupe::JournalPlace::store()), node(troupe::JournalPlace::node());
+  Book store(troupe::JournalLocation::store()), node(troupe::JournalLocation::node());
   store.await(20);
   node.await(20);
   say("calling");

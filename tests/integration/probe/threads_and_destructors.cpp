@@ -41,7 +41,7 @@ std::string Thinker::use_all_in_a_thread(const Handle<Thinker>& other) {
     auto kept = promise.future();
     promise.set_value(5);
     if (kept.get() != 5) return "Promise";
-    auto late = other.with(CallOptions().deadline(100ms)).call<&Thinker::wait>(5'000);
+    auto late = other.with(CallOptions().timeout(100ms)).call<&Thinker::wait>(5'000);
     if (failure_of([&] { late.get(); }).kind != troupe::ErrorKind::deadline_exceeded) return "a deadline";
     return "";
   };
@@ -119,7 +119,7 @@ void cancel_running_coroutine() {
 void limits() {
   auto thinker = troupe::spawn<Thinker>(ActorOptions().light());
   for (auto left : {-10ms, 0ms}) {
-    auto late = thinker.with(CallOptions().deadline(left)).call<&Thinker::wait>(600'000);
+    auto late = thinker.with(CallOptions().timeout(left)).call<&Thinker::wait>(600'000);
     check(failure_of([&] { late.get(); }).kind == troupe::ErrorKind::deadline_exceeded,
           "a limit that has passed");
   }

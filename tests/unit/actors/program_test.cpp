@@ -72,7 +72,7 @@ TEST(ChildProgram, IsKilledIfItIgnoresTheStopRequest) {
       {.command = {"sh", "-c", "trap '' TERM; echo ready; while :; do sleep 1; done"}, .grace = 50ms});
   std::string out;
   while (program.runs(1s, [&](std::string_view text) { out += text; }))
-    if (out == "ready\n") program.end();
+    if (out == "ready\n") program.terminate();
   EXPECT_EQ(program.status(), 128 + SIGKILL);
 }
 

@@ -11,19 +11,19 @@
 #include "actors/data/tokens/pattern.h"
 #include "actors/data/tokens/tokenizer_config.h"
 #include "troupe/errors.h"
-#include "troupe/tokeniser.h"
+#include "troupe/tokenizer.h"
 
 namespace troupe::data {
 namespace {
 
-Tokeniser trained(std::uint32_t size = 300) {
-  TokeniserLearner learner;
+Tokenizer trained(std::uint32_t size = 300) {
+  TokenizerTrainer learner;
   learner.add("the cat and the dog and the bird saw the other cat");
-  return learner.learn(size);
+  return learner.train(size);
 }
 
 TEST(DataTokens, BatchEncodingMatchesSingleEncoding) {
-  Tokeniser tokenizer = trained();
+  Tokenizer tokenizer = trained();
   std::mt19937 random(1);
   for (const char* word : {" the", "\u00fc", "\xFF"}) {
     std::string texts;  // It has more tokens than the cache holds.
@@ -72,7 +72,7 @@ TEST(DataPace, AddsReadersWhileTheyAreTheBottleneckAndRemovesThemLater) {
 }
 
 TEST(DataTokens, ArbitraryBytesRoundTrip) {
-  Tokeniser tokenizer = trained();
+  Tokenizer tokenizer = trained();
   std::mt19937 random(1);
   std::string bytes;
   for (int i = 0; i < 5000; ++i) bytes += static_cast<char>(random());
@@ -85,7 +85,7 @@ TEST(DataTokens, ArbitraryBytesRoundTrip) {
 }
 
 TEST(DataTokens, AFrequentSequenceBecomesOneToken) {
-  Tokeniser tokenizer = trained();
+  Tokenizer tokenizer = trained();
   EXPECT_EQ(tokenizer.encode(" the").size(), 1U);
   EXPECT_EQ(tokenizer.encode(" the"), std::vector<Token>{*tokenizer.find(" the")});
   EXPECT_EQ(trained(257).size(), 257U);
@@ -94,14 +94,14 @@ TEST(DataTokens, AFrequentSequenceBecomesOneToken) {
 }
 
 TEST(DataTokens, TextDoesNotEncodeToSpecialTokens) {
-  Tokeniser tokenizer = trained();
+  Tokenizer tokenizer = trained();
   auto tokens = tokenizer.encode("<|endoftext|>");
-  EXPECT_EQ(std::count(tokens.begin(), tokens.end(), tokenizer.end()), 0);
+  EXPECT_EQ(std::count(tokens.begin(), tokens.end(), tokenizer.eos_id()), 0);
   EXPECT_EQ(tokenizer.decode(tokens), "<|endoftext|>");
 }
 
 TEST(DataTokens, AVeryLongWordRoundTrips) {
-  Tokeniser tokenizer = trained();
+  Tokenizer tokenizer = trained();
   std::string word(1 << 20, 'e');
   EXPECT_EQ(tokenizer.decode(tokenizer.encode(word)), word);
 }
@@ -109,7 +109,7 @@ TEST(DataTokens, AVeryLongWordRoundTrips) {
 TEST(DataTokens, UnsupportedFeaturesAreRejectedByName) {
   auto why = [](const std::string& json) -> std::string {
     try {
-      (void)Tokeniser::parse(json);
+      (void)Tokenizer::parse(json);
     } catch (const InvalidArgument& wrong) {
       return wrong.what();
     }

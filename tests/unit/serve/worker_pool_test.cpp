@@ -14,7 +14,7 @@ class Numbered final : public Worker {
   explicit Numbered(int number) : number_(number) {}
   const Signature& signature() const override { return signature_; }
   Values predict(const Values& /*inputs*/) override { return {{"y", {number_, asked_++}, {}, {}}}; }
-  void generate(const std::string& /*request*/, const OnPiece& /*on_piece*/) override {}
+  void generate(const std::string& /*request*/, const OnChunk& /*on_piece*/) override {}
   bool has_ended() override { return false; }
   bool is_near() const override { return number_ == 2; }
   std::optional<std::chrono::steady_clock::time_point> last_start() override {

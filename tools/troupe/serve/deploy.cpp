@@ -171,7 +171,7 @@ Handle<Controller> controller() {
                                .name(serve::kControllerName)
                                .get_or_create()
                                .detached()
-                               .durable(Durable().journal(JournalPlace::store())));
+                               .durable(Durable().journal(JournalLocation::store())));
 }
 
 // Gateways and replicas elsewhere fetch the files from the head.

@@ -84,7 +84,7 @@ int watch_program(const std::string& directory, const sweep::Plan& plan,
     all.read_new_records();
     display.show(all.view());
     if (sweep::is_asked_to_stop(directory)) interruption = SIGTERM;
-    if (interruption != 0 && !std::exchange(is_ending, true)) program.end();
+    if (interruption != 0 && !std::exchange(is_ending, true)) program.terminate();
   }
   display.end();
   sweep::View view = all.view();

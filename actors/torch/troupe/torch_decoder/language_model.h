@@ -69,7 +69,7 @@ class LanguageModel : public train::ParallelModel, public train::detail::Sampler
   }
 
   // The data ranks take turns. They must all run equally often, so the last round has fillers.
-  train::Numbers evaluate() override {
+  train::Metrics evaluate() override {
     const data::Prepared& validation = validation_rows_.value();
     const train::detail::EvaluationShare& share =
         evaluation_share();  // It has one rank if the mesh has several.

@@ -40,7 +40,7 @@ struct ModelHooks {
   std::vector<ModulePointer> blocks;
   std::function<TensorList(const Batch&)> prefetch;
   std::function<at::Tensor(LossCall&)> loss;
-  std::function<Numbers()> evaluate;
+  std::function<Metrics()> evaluate;
   // A ParallelModel replaces the remaining members.
   std::shared_ptr<DeviceMesh> mesh = std::make_shared<DeviceMesh>();
   std::shared_ptr<StageLink> link = std::make_shared<StageLink>(mesh);

@@ -1,4 +1,0 @@
-// An alias of <troupe/tokenizer.h>.
-#pragma once
-
-#include "troupe/tokenizer.h"
