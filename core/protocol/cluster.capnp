@@ -249,12 +249,17 @@ interface Membership {
   # sure: no other head can have taken over, as far as the store has lately confirmed. head: its number, another with
   # each start.
   workerSession @2 (process :UInt64, client :JobClient) -> (session :Session);
-  deadActors @3 (asked :List(UInt64)) -> (dead :List(UInt64), unknown :List(UInt64));
-  # Which of these are dead for good, so that their files may go; and which the head has no record of.
+  unknownActors @3 (asked :List(UInt64)) -> (obsolete :List(UInt64), unknown :List(UInt64));
+  # Returns those that the head has no record of.
   nodes @4 () -> (nodes :List(NodeView));
   leave @5 (noticeMs :Int64) -> ();  # cancellable
   # The node is about to end: answered when its actors have left, or the time is over.
+  checkJournals @6 (journals :List(JournalId)) -> (fates :List(JournalFate));  # Returns one fate for each journal.
 }
+
+# Every cluster numbers its actors from 1, so only the random key ties a journal to the cluster that owns it.
+struct JournalId { actor @0 :UInt64; key @1 :UInt64; }
+enum JournalFate { kept @0; deleted @1; unknown @2; }
 
 interface Agent {
   startJob @0 (info :JobInfo, startedUnixMs :Int64, driverExited :Bool, owner :Owner) -> ();

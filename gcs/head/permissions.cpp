@@ -31,7 +31,7 @@ PermissionRules list_permission_rules() {
   allow(Audience::members, {"missing", "add", "read", "keep", "drop"});
 
   served = capnp::Schema::from<wire::TaskMembership>();
-  allow(Audience::cluster, {"report", "heartbeat", "workerSession", "deadActors", "nodes", "leave",
+  allow(Audience::cluster, {"report", "heartbeat", "workerSession", "unknownActors", "checkJournals", "nodes", "leave",
                             "reportTasks", "reportFaults", "checkClaim"});
 
   served = capnp::Schema::from<wire::ObservedSession>();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "core/cluster/services.h"
 #include "core/control/recovery_wire.h"
 #include "gcs/head/cancellation.h"
 
@@ -248,22 +249,26 @@ kj::Promise<void> MembershipServant::workerSession(WorkerSessionContext context)
       });
 }
 
-// Asked by an agent that may be on its way out: it is answered as long as it is connected.
-kj::Promise<void> MembershipServant::deadActors(DeadActorsContext context) {
-  std::vector<std::uint64_t> dead, unknown;
+kj::Promise<void> MembershipServant::unknownActors(UnknownActorsContext context) {
+  std::vector<std::uint64_t> unknown;
   for (auto id : context.getParams().getAsked()) {
-    const ActorRecord* record = head().core().actor({id});
-    if (record == nullptr)
-      unknown.push_back(id);
-    else if (record->is_deleted())
-      dead.push_back(id);
+    if (head().core().actor({id}) == nullptr) unknown.push_back(id);
   }
-  auto results = context.getResults();
-  auto write_ids = [](auto list, const std::vector<std::uint64_t>& from) {
-    for (unsigned i = 0; i < from.size(); ++i) list.set(i, from[i]);
-  };
-  write_ids(results.initDead(static_cast<unsigned>(dead.size())), dead);
-  write_ids(results.initUnknown(static_cast<unsigned>(unknown.size())), unknown);
+  context.getResults().setUnknown(kj::arrayPtr(unknown.data(), unknown.size()));
+  return head().ask([](RequestId request) { return Acknowledge{request}; }).ignoreResult();
+}
+
+// Asked by an agent that may be on its way out: it is answered as long as it is connected.
+kj::Promise<void> MembershipServant::checkJournals(CheckJournalsContext context) {
+  auto journals = context.getParams().getJournals();
+  auto fates = context.getResults().initFates(journals.size());
+  for (unsigned i = 0; i < journals.size(); ++i) {
+    const ActorRecord* record = head().core().actor({journals[i].getActor()});
+    if (record == nullptr || !record->spec->durability || record->spec->durability->key != journals[i].getKey())
+      fates.set(i, wire::JournalFate::UNKNOWN);
+    else if (record->is_deleted())
+      fates.set(i, wire::JournalFate::DELETED);
+  }
   // What was decided last must be durable before files go.
   return head().ask([](RequestId request) { return Acknowledge{request}; }).ignoreResult();
 }
@@ -293,7 +298,7 @@ kj::Promise<void> SessionServant::spawn(SpawnContext context) {
   }
   const ProcessRecord* process = head().core().process(process_);
   bool outlives_driver = std::any_of(spawn.actors.begin(), spawn.actors.end(),
-                                     [](const SpecPtr& spec) { return spec->detached || spec->durability; });
+                                     [](const SpecPtr& spec) { return (spec->detached || spec->durability) && !is_cluster_service(spec->class_name); });
   if (process != nullptr && outlives_driver) head().program_files(job_).retain(process->job);
   context.releaseParams();
   allow_cancellation(context);

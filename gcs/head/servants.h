@@ -40,7 +40,8 @@ class MembershipServant final : public Guarded<wire::TaskMembership::Server> {
   kj::Promise<void> report(ReportContext context) override;
   kj::Promise<void> heartbeat(HeartbeatContext context) override;
   kj::Promise<void> workerSession(WorkerSessionContext context) override;
-  kj::Promise<void> deadActors(DeadActorsContext context) override;
+  kj::Promise<void> unknownActors(UnknownActorsContext context) override;
+  kj::Promise<void> checkJournals(CheckJournalsContext context) override;
   kj::Promise<void> nodes(NodesContext context) override;
   kj::Promise<void> leave(LeaveContext context) override;
   // observer_servant.cpp

@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <thread>
 
+#include "core/cluster/services.h"
 #include "core/base/log.h"
 #include "core/control/kj_error.h"
 #include "core/os/affinity.h"
@@ -21,11 +22,6 @@ namespace {
 constexpr auto kAskAgain = 1 * kj::SECONDS;
 
 std::string text(capnp::Text::Reader from) { return std::string(from.cStr(), from.size()); }
-
-// Releases up to 0.3 stored the specs of their cluster services without the option `shared`.
-bool is_service_of_old_release(capnp::Text::Reader class_name) {
-  return class_name.startsWith("troupe::serve::") || class_name.startsWith("troupe::jobs::");
-}
 
 std::string short_name(std::string class_name) {
   auto colon = class_name.rfind(':');
@@ -76,11 +72,11 @@ void AgentState::end_unknown_actors() {
       if (worker != workers_.end() && worker->second->light) light.push_back(actor);
     }
     if (light.empty()) return;
-    auto request = membership->deadActorsRequest();
+    auto request = membership->unknownActorsRequest();
     auto asked = request.initAsked(static_cast<unsigned>(light.size()));
     for (unsigned i = 0; i < asked.size(); ++i) asked.set(i, light[i]);
     auto answered = [this, alive = weak_from_this(),
-                     head = heads_lost_](capnp::Response<wire::Membership::DeadActorsResults>&& answer) {
+                     head = heads_lost_](capnp::Response<wire::Membership::UnknownActorsResults>&& answer) {
       if (alive.expired() || head != heads_lost_) return;
       std::vector<WorkerProcess::Placed> unknown;
       for (auto actor : answer.getUnknown()) {
@@ -111,8 +107,8 @@ void AgentState::ask_again(const char* what, kj::Function<void()> ask) {
 WorkerProcess& AgentState::worker_for(wire::Placement::Reader placement, Job& job) {
   auto& worker = workers_[placement.getProcess()];
   auto spec = placement.getSpec();
-  bool shared = spec.getOptions().getShared() || spec.getOptions().hasDurability() ||
-                is_service_of_old_release(spec.getClassName());
+  bool is_service = is_cluster_service(spec.getClassName().cStr());
+  bool shared = spec.getOptions().getShared() || spec.getOptions().hasDurability() || is_service;
   if (worker) {
     worker->shared &= shared;
     worker->is_durable |= spec.getOptions().hasDurability();
@@ -129,6 +125,7 @@ WorkerProcess& AgentState::worker_for(wire::Placement::Reader placement, Job& jo
       [this](WorkerProcess& gone, const Error& how) { worker_ended(gone, how); });
   worker->limit = LineLimit(options_.lines_per_second);
   worker->shared = shared;
+  worker->is_service = is_service;
   worker->limits_memory = find_variable(job.description().environment, "TROUPE_LIMIT_MEMORY") != "0";
   worker->is_durable = spec.getOptions().hasDurability();
   worker->threads = spec.getOptions().getThreads();

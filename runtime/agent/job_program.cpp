@@ -92,6 +92,11 @@ std::string Job::working_directory() {
 // This runs before each zygote starts, because the installed files may have changed since the last one.
 void Job::prepare_program() {
   if (description_.refusal) return refuse_waiting(*description_.refusal);
+  if (std::ranges::any_of(waiting_, [](const auto& worker) { return worker->is_service; })) {
+    description_.executable = hooks_.launcher;
+    description_.manifest = {};
+    program_ = {};
+  }
   if (description_.manifest.files.empty() || has_program_in_image()) {
     program_.executable = description_.executable;
     return start_launcher();

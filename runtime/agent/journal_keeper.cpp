@@ -5,11 +5,10 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <charconv>
-#include <chrono>
+#include <cinttypes>
 #include <climits>
+#include <cstdio>
 #include <filesystem>
-#include <map>
 
 #include "core/base/log.h"
 #include "core/os/fd.h"
@@ -21,7 +20,6 @@ namespace {
 namespace fs = std::filesystem;
 constexpr auto kLook = 1 * kj::SECONDS;
 constexpr auto kSettle = 1 * kj::SECONDS;
-constexpr auto kKeepUnknown = std::chrono::hours(7 * 24);
 constexpr std::size_t kMostAsked = 10'000, kMostRemoved = 2000;
 
 // A user may own the note, so it can be a FIFO or have any size.
@@ -33,23 +31,11 @@ std::string read_shared_note(const std::string& path) {
   return line.substr(0, line.find('\n'));
 }
 
-bool remove(const std::string& path) {
+void remove(const std::string& path) {
   if (path.ends_with(kSharedNote)) {
     if (std::string folder = read_shared_note(path); !folder.empty()) JournalFile::remove(folder);
   }
   JournalFile::remove(path);
-  return true;
-}
-
-bool is_old(const std::string& path) {
-  std::error_code bad, none;
-  auto written = fs::last_write_time(path, bad);
-  if (fs::exists(path + "/journal", none))
-    written = std::max(written, fs::last_write_time(path + "/journal", none));
-  if (bad || fs::file_time_type::clock::now() - written < kKeepUnknown) return false;
-  log(Level::warning,
-      fmt::format("removing the files of an actor that the head has had no record of for a week: {}", path));
-  return true;
 }
 
 }  // namespace
@@ -60,17 +46,16 @@ std::vector<JournalKeeper::Entry> JournalKeeper::idle() const {
   FileAccessAs as_owner(account_);
   for (fs::directory_iterator at(folder_, bad), end; !bad && at != end && out.size() < kMostAsked;
        at.increment(bad)) {
-    std::string name = at->path().filename().string();
-    std::uint64_t actor = 0;
-    auto [rest, wrong] = std::from_chars(name.data(), name.data() + name.size(), actor);
-    if (wrong != std::errc{} || rest == name.data() + name.size() || *rest != '-') continue;
-    if (!runs_here_(actor)) out.push_back({actor, at->path().string()});
+    Entry entry{.path = at->path()};
+    if (std::sscanf(at->path().filename().c_str(), "%" SCNu64 "-%" SCNx64, &entry.actor, &entry.key) != 2) continue;
+    if (!runs_here_(entry.actor) && !unknown_.contains(entry.path)) out.push_back(std::move(entry));
   }
   return out;
 }
 
 void JournalKeeper::watch(wire::Membership::Client membership) {
   membership_ = kj::mv(membership);
+  unknown_.clear();
   // One watch at a time.
   alive_ = std::make_shared<int>();
   loop_.spawn("cleaning up journals", look());
@@ -91,38 +76,36 @@ kj::Promise<void> JournalKeeper::ask() {
   auto entries = idle();
   if (entries.empty()) return kj::READY_NOW;
   KJ_IF_MAYBE (membership, membership_) {
-    auto request = membership->deadActorsRequest();
-    auto asked = request.initAsked(static_cast<unsigned>(entries.size()));
-    for (unsigned i = 0; i < asked.size(); ++i) asked.set(i, entries[i].actor);
-    std::weak_ptr<int> alive = alive_;
+    auto request = membership->checkJournalsRequest();
+    auto asked = request.initJournals(static_cast<unsigned>(entries.size()));
+    for (unsigned i = 0; i < asked.size(); ++i) {
+      asked[i].setActor(entries[i].actor);
+      asked[i].setKey(entries[i].key);
+    }
     return request.send().then(
-        [this, alive](capnp::Response<wire::Membership::DeadActorsResults> answer) {
-          if (alive.expired()) return;
-          // One look at the folder for all of them: there may be thousands.
-          std::multimap<std::uint64_t, std::string> here;
-          for (Entry& entry : idle()) here.emplace(entry.actor, std::move(entry.path));
-          auto of = [&](std::uint64_t actor) {
-            auto [begin, end] = here.equal_range(actor);
-            std::vector<std::string> paths;
-            for (auto at = begin; at != end; ++at) paths.push_back(at->second);
-            return paths;
-          };
-          FileAccessAs as_owner(account_);
-          std::size_t removed = 0;  // the rest in the next look
-          for (auto actor : answer.getDead()) {
-            for (const auto& path : of(actor)) removed += remove(path);
-            if (removed >= kMostRemoved) return;
-          }
-          for (auto actor : answer.getUnknown()) {
-            auto paths = of(actor);
-            if (!std::any_of(paths.begin(), paths.end(), is_old)) continue;
-            for (const auto& path : paths) removed += remove(path);
-            if (removed >= kMostRemoved) return;
-          }
+        [this, alive = std::weak_ptr(alive_), entries = std::move(entries)](
+            capnp::Response<wire::Membership::CheckJournalsResults> answer) {
+          if (!alive.expired()) carry_out(entries, answer.getFates());
         },
         [](kj::Exception&&) {});  // asked again
   }
   return kj::READY_NOW;
+}
+
+void JournalKeeper::carry_out(const std::vector<Entry>& entries, capnp::List<wire::JournalFate>::Reader fates) {
+  FileAccessAs as_owner(account_);
+  std::size_t removed = 0;  // the rest in the next look
+  for (unsigned i = 0; i < entries.size(); ++i) {
+    const Entry& entry = entries[i];
+    wire::JournalFate fate = fates[i];
+    if (fate == wire::JournalFate::UNKNOWN && unknown_.insert(entry.path).second) {
+      log(Level::info, fmt::format("keeping the journal {}, of which this head has no record; delete it if no "
+                                   "other cluster needs it", entry.path));
+    } else if (fate == wire::JournalFate::DELETED && !runs_here_(entry.actor)) {
+      remove(entry.path);
+      if (++removed == kMostRemoved) return;
+    }
+  }
 }
 
 kj::Promise<void> JournalKeeper::settle() {

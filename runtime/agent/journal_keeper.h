@@ -1,13 +1,14 @@
-// Removes the files of durable actors that are dead for good. It looks into the folder now and then, asks the
-// head about those that do not run here, and removes what the head says is dead. Asking again is harmless, so
-// no message that is lost leaves files behind.
+// Removes the files of durable actors that the head has deleted. It looks into the folder now and then, and
+// asks the head about the journals of actors that do not run here. Asking again is harmless, so no message
+// that is lost leaves files behind.
 //
-// Owner: AgentState. Thread: the control thread. What the head does not know is kept for a week: it may be
-// another head's.
+// Owner: AgentState. Thread: the control thread. A journal that the head does not know is reported and never
+// removed, because it may be another cluster's.
 #pragma once
 
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -35,17 +36,19 @@ class JournalKeeper {
 
  private:
   struct Entry {
-    std::uint64_t actor;
+    std::uint64_t actor, key;
     std::string path;  // a folder, or a note that names one
   };
   std::vector<Entry> idle() const;
   kj::Promise<void> look();
+  void carry_out(const std::vector<Entry>& entries, capnp::List<wire::JournalFate>::Reader fates);
 
   Executor& loop_;
   std::string folder_;
   RunsHere runs_here_;
   std::optional<Account> account_;  // It owns the files.
   kj::Maybe<wire::Membership::Client> membership_;
+  std::set<std::string> unknown_;  // The paths that the current head does not know.
   std::shared_ptr<int> alive_ = std::make_shared<int>();  // expires with this, for tasks on the loop
 };
 

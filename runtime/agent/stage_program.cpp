@@ -223,11 +223,8 @@ Result<StagedProgram> stage_program(const StageRequest& request, const ProgramSo
                                path, reason)};
   };
   // Installing a new build and restarting the node upgrades a service. A durable actor needs its own build
-  // for its journal, unless it is one of Troupe's, which follow the node's release.
-  std::error_code unknown;
-  bool may_upgrade =
-      !request.has_durable_actors || std::filesystem::equivalent(path, own_executable(), unknown);
-  if (has_other_build && may_upgrade && request.driver_exited &&
+  // for its journal.
+  if (has_other_build && !request.has_durable_actors && request.driver_exited &&
       installed_unix_ms(path) > request.job_started_unix_ms)
     return installed("it was installed after the job had started");
   auto staged = Staging(request, source).run();

@@ -172,6 +172,29 @@ class StoppedActors(BankCase):
         wait_until(lambda: not self.journals())
         self.assertEqual(self.balance(self.open(client=self.new)), 1000)
 
+    def test_another_head_deletes_no_journal(self):
+        account = self.open()
+        self.pay(account)
+        (journal,) = self.journals()
+        for path in (journal, journal.parent):
+            os.utime(path, (0, 0))
+        self.call("troupe", "down")
+        self.finish(self.node)
+
+        # The first actor of the other cluster has the same ID, and its deletion shows that the node has asked.
+        self.start_head("--state", self.directory / "empty")
+        self.node = self.start_node("--name", "n1")
+        self.assertEqual(self.open(client=Client(self, 1)), account)
+        self.call("troupe", "durable", "delete", "account", "--force")
+        wait_until(lambda: self.journals() == [journal])
+        wait_until(lambda: f"keeping the journal {journal.parent}" in self.node.output())
+        self.call("troupe", "down")
+        self.finish(self.node)
+
+        self.start_cluster()
+        self.new = Client(self, 1)
+        self.assertEqual(self.balance(self.open(client=self.new)), 989)
+
 
 class Exports(BankCase):
     def test_a_state_is_restored_in_each_location(self):

@@ -60,7 +60,8 @@ HEAD = {
     ("Head.join",): {
         name: Row(CLUSTER, response=SERVED)
         for name in (
-            "Membership.report Membership.heartbeat Membership.workerSession Membership.deadActors Membership.nodes Membership.leave "
+            "Membership.report Membership.heartbeat Membership.workerSession Membership.nodes Membership.leave "
+            "Membership.unknownActors Membership.checkJournals "
             "TaskMembership.reportTasks TaskMembership.reportFaults TaskMembership.checkClaim"
         ).split()
     },

@@ -209,23 +209,24 @@ TEST_F(JournalTest, GoesWithItsActor) {
   auto worker = session(first);
   append(worker, first, 1, "one").wait(scope_);
   EXPECT_FALSE(store_.table(StoreTable::journals).empty());
-  auto asked = [&] {
-    auto request = node_->hold().deadActorsRequest();
-    auto list = request.initAsked(2);
-    list.set(0, first.actor.value);
-    list.set(1, 999'999'999);
-    auto answer = request.send().wait(scope_);
-    EXPECT_EQ(answer.getUnknown().size(), 1u);
-    return answer.getDead().size();
+  constexpr std::uint64_t key = 0;
+  auto fate = [&](std::uint64_t actor, std::uint64_t of_journal) {
+    auto request = node_->hold().checkJournalsRequest();
+    auto journal = request.initJournals(1)[0];
+    journal.setActor(actor);
+    journal.setKey(of_journal);
+    return request.send().wait(scope_).getFates()[0];
   };
-  EXPECT_EQ(asked(), 0u);
+  EXPECT_EQ(fate(first.actor.value, key), wire::JournalFate::KEPT);
+  EXPECT_EQ(fate(999'999'999, key), wire::JournalFate::UNKNOWN);
   auto kill = driver_->hold().killRequest();
   kill.setActor(first.actor.value);
   kill.setNoRestart(true);
   kill.send().ignoreResult().wait(scope_);
   settle();
   EXPECT_TRUE(store_.table(StoreTable::journals).empty());
-  EXPECT_EQ(asked(), 1u);
+  EXPECT_EQ(fate(first.actor.value, key), wire::JournalFate::DELETED);
+  EXPECT_EQ(fate(first.actor.value, key + 1), wire::JournalFate::UNKNOWN) << "it is another cluster's actor";
   EXPECT_TRUE(error_from([&] { append(worker, first, 2, "two").wait(scope_); }));
 }
 

@@ -72,7 +72,7 @@ class FakeMembership final : public wire::Membership::Server {
     context.getResults().setSession(kj::heap<FakeSession>());
     return kj::READY_NOW;
   }
-  kj::Promise<void> deadActors(DeadActorsContext context) override {
+  kj::Promise<void> unknownActors(UnknownActorsContext context) override {
     std::vector<std::uint64_t> unknown;
     for (auto actor : context.getParams().getAsked()) {
       if (seen_->unknown.count(actor) > 0) unknown.push_back(actor);
