@@ -209,6 +209,9 @@ JobSpec make_sbatch_spec(JobRequest& request, const ResolvedCommand& command, co
   if (is_plain) {
     if (request.workdir != workdir) spec.command.at(command.script_word) = command.script_path;
     add_array_variables(request.array, spec.environment);
+    // The node replaces an empty TMPDIR with a private directory. A container lacks the submitter's.
+    if (!request.image.empty() || !find_variable(spec.environment, "TMPDIR"))
+      replace_variable(spec.environment, "TMPDIR", "");
     return spec;
   }
   spec.is_slurm_script = true;

@@ -35,9 +35,9 @@ bool is_passed_on(std::string_view entry) {
 }
 
 // A batch job has got these from its node, and each worker must get those of its own.
-bool is_network_setting_of_node(std::string_view entry) {
+bool is_setting_of_node(std::string_view entry) {
   const char* of_node = std::getenv("TROUPE_JOB_VARIABLES");
-  return of_node != nullptr && (entry.starts_with("NCCL_") || entry.starts_with("GLOO_")) &&
+  return of_node != nullptr && (entry.starts_with("NCCL_") || entry.starts_with("GLOO_") || entry == "TMPDIR=" + environment_value("TROUPE_TMPDIR")) &&
          std::ranges::count(text::split(of_node, ','), entry.substr(0, entry.find('='))) > 0;
 }
 
@@ -65,7 +65,7 @@ void write_job_info(wire::JobInfo::Builder to, const std::string& program,
   for (char** entry = environ; *entry != nullptr; ++entry) {
     std::string_view text = *entry;
     if (find_variable(binding.worker_variables, text.substr(0, text.find('=')))) continue;
-    if (is_passed_on(*entry) && !is_network_setting_of_node(*entry)) passed.push_back(*entry);
+    if (is_passed_on(*entry) && !is_setting_of_node(*entry)) passed.push_back(*entry);
   }
   for (const std::string& entry : binding.worker_variables) passed.push_back(entry.c_str());
   // What a job starts is its submitter's, whoever runs the node.

@@ -75,7 +75,9 @@ class AttachedSupervisor {
     if (launch_.has_terminal && ::ioctl(STDIN_FILENO, TIOCSCTTY, 0) != 0)
       return system_error(errno, "cannot set the controlling terminal");
     if (auto confined = confine_task(launch_); !confined) return confined;
-    for (const std::string& text : directories_.prepare(launch_)) note(text);
+    auto notes = directories_.prepare(launch_);
+    if (!notes) return notes.error();
+    for (const std::string& text : *notes) note(text);
     if (auto prepared = prepare_slurm_directory(launch_); !prepared) return prepared;
     auto program = locate_command(launch_);
     if (!program) return program.error();

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <cstdlib>
+#include <cerrno>
 #include <filesystem>
 
 #include "core/os/process.h"
@@ -32,36 +32,51 @@ std::optional<std::string> check_home(const Launch& launch) {
 }  // namespace
 
 JobDirectories::~JobDirectories() {
-  if (substitute_.empty()) return;
+  if (private_directory_.empty()) return;
   FileAccessAs as_owner(account_);
-  remove_tree(substitute_);
+  remove_tree(private_directory_);
 }
 
-std::vector<std::string> JobDirectories::prepare(Launch& launch) {
+// Scripts run `rm -r $TMPDIR/*`, so the variable must neither vanish nor name a shared directory instead.
+Result<std::vector<std::string>> JobDirectories::prepare(Launch& launch) {
   account_ = launch.account;
   FileAccessAs as_owner(account_);
   std::vector<std::string> notes;
   if (auto note = check_home(launch)) notes.push_back(*note);
-  if (auto note = prepare_temporary_directory(launch)) notes.push_back(*note);
+  std::optional<std::string> given = find_variable(launch.environment, "TMPDIR");
+  if (!given && !launch.slurm) return notes;
+  if (const std::string directory = given.value_or(""); !directory.empty()) {
+    // A relative path refers to the working directory, and the job may create it there.
+    if (!directory.starts_with('/') || is_writable_directory(directory)) return notes;
+    std::error_code ignored;
+    if (std::filesystem::create_directories(directory, ignored)) ::chmod(directory.c_str(), 0700);
+    if (is_writable_directory(directory)) {
+      notes.push_back(fmt::format("created the directory in TMPDIR, {}, on node {}", directory, launch.node_name));
+      return notes;
+    }
+    notes.push_back(fmt::format("cannot create or write to TMPDIR={} on node {}, so the job gets {}, which is removed afterward",
+                                directory, launch.node_name, launch.temporary_directory));
+  }
+  if (auto used = use_private_directory(launch); !used) return used.error();
   return notes;
 }
 
-// Scripts run `rm -r $TMPDIR/*`, so the variable must neither vanish nor name a shared directory instead.
-std::optional<std::string> JobDirectories::prepare_temporary_directory(Launch& launch) {
-  std::string directory = find_variable(launch.environment, "TMPDIR").value_or("");
-  // A relative path refers to the working directory, and the job may create it there.
-  if (!directory.starts_with('/') || is_writable_directory(directory)) return std::nullopt;
-  std::error_code ignored;
-  if (std::filesystem::create_directories(directory, ignored)) ::chmod(directory.c_str(), 0700);
-  if (is_writable_directory(directory))
-    return fmt::format("created the directory in TMPDIR, {}, on node {}", directory, launch.node_name);
-  std::string problem =
-      fmt::format("cannot create or write to TMPDIR={} on node {}", directory, launch.node_name);
-  std::string substitute = "/tmp/troupe-job-XXXXXX";
-  if (::mkdtemp(substitute.data()) == nullptr) return problem;
-  substitute_ = substitute;
-  replace_variable(launch.environment, "TMPDIR", substitute_);
-  return fmt::format("{}, so the job gets {}, which is removed afterward", problem, substitute_);
+Result<void> JobDirectories::use_private_directory(Launch& launch) {
+  const std::string& directory = launch.temporary_directory;
+  struct stat info {};
+  // The attached commands share the directory, so it may exist. Another account may have guessed its name.
+  if ((::mkdir(directory.c_str(), 0700) != 0 && errno != EEXIST) || ::lstat(directory.c_str(), &info) != 0)
+    return system_error(errno, "cannot create the job's temporary directory " + directory);
+  if (!S_ISDIR(info.st_mode) || info.st_uid != (account_ ? account_->uid : ::geteuid()))
+    return system_error(EEXIST, "cannot create the job's temporary directory " + directory);
+  if (!launch.is_attached) private_directory_ = directory;
+  std::string own_variables = find_variable(launch.environment, "TROUPE_JOB_VARIABLES").value_or("");
+  for (const char* name : {"TMPDIR", kPrivateTemporaryVariable}) {
+    replace_variable(launch.environment, name, directory);
+    own_variables += fmt::format(",{}", name);
+  }
+  replace_variable(launch.environment, "TROUPE_JOB_VARIABLES", own_variables);
+  return {};
 }
 
 }  // namespace troupe::node_tasks

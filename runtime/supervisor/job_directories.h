@@ -14,18 +14,19 @@ namespace troupe::node_tasks {
 class JobDirectories {
  public:
   JobDirectories() = default;
-  ~JobDirectories();  // Removes the substitute for TMPDIR, if there is one.
+  ~JobDirectories();  // Removes the private TMPDIR of a task, if there is one.
   JobDirectories(const JobDirectories&) = delete;
 
-  // Creates the directory in TMPDIR, or replaces it if the job cannot use it. Returns notes for the job's log
-  // about these changes and about an unusable HOME. Call it once.
-  std::vector<std::string> prepare(Launch& launch);
+  // Creates the directory in TMPDIR. If the job cannot use it, if TMPDIR is empty, or if a Slurm script has
+  // none, the job gets the task's private directory. Returns notes for the job's log about these changes and
+  // about an unusable HOME, or an error if the job would have no usable TMPDIR. Call it once.
+  Result<std::vector<std::string>> prepare(Launch& launch);
 
  private:
-  std::optional<std::string> prepare_temporary_directory(Launch& launch);
+  Result<void> use_private_directory(Launch& launch);
 
   std::optional<Account> account_;
-  std::string substitute_;
+  std::string private_directory_;
 };
 
 }  // namespace troupe::node_tasks

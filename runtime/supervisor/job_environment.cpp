@@ -119,6 +119,10 @@ Result<Words> wrap_command(const Launch& launch, const std::string& workdir) {
       mounts.insert(std::filesystem::path(launch.requirements).parent_path());
   }
   if (launch.image.empty()) return command;
+  if (auto temporary = find_variable(launch.environment, kPrivateTemporaryVariable)) {
+    mounts.insert(*temporary);
+    command.insert(command.begin(), {"env", "TMPDIR=" + *temporary});  // A container does not inherit TMPDIR.
+  }
   auto container = command_to_enter_image(launch, workdir, std::move(mounts));
   if (container) append_words(*container, command);
   return container;

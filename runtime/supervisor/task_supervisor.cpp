@@ -57,7 +57,9 @@ void TaskSupervisor::run() {
 void TaskSupervisor::prepare() {
   if (auto opened = output_.open_files(launch_); !opened) return fail(opened.error().message, 1);
   if (!launch_.refusal.empty()) return fail(launch_.refusal, 1);
-  for (const std::string& note : directories_.prepare(launch_)) output_.note(note);
+  auto notes = directories_.prepare(launch_);
+  if (!notes) return fail(notes.error().message, kCannotRunStatus);
+  for (const std::string& note : *notes) output_.note(note);
   auto check_as_owner = [this] {
     FileAccessAs as_owner(launch_.account);
     return check_script(launch_.environment);

@@ -76,7 +76,7 @@ class Environment(SharedClusterCase):
         new = str(self.cluster.work / "not" / "yet")
         self.assertEqual(directory_for(new), new)
         substitute = directory_for("/dev/null/tmp")
-        self.assertRegex(substitute, r"^/tmp/troupe-job-\w{6}$")
+        self.assertRegex(substitute, r"^/tmp/troupe-job-[\d.]+$")
         self.assertFalse(os.path.exists(substitute))
 
     def test_a_job_has_the_submitters_umask(self):

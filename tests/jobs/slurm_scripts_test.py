@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import unittest
+import unittest.mock
 
 from support.job_cluster import UNTIL_GO, JobsCase, SharedClusterCase
 from support.processes import processes_with
@@ -130,6 +131,19 @@ class Steps(SlurmCase):
         for option in ("--mpi=pmix", "--pty", "--bcast", "--ntasks=2", "--nodelist=other"):
             self.assertIn(option.split("=")[0], self.output("", f"srun {option} touch ran", status=1)[0])
         self.assertFalse((self.cluster.work / "ran").exists())
+
+    def test_a_script_and_its_steps_have_a_private_temporary_directory(self):
+        self.enterContext(unittest.mock.patch.dict(self.cluster.env)).pop("TMPDIR", None)
+        show = 'touch "${TMPDIR:?}/file" && echo "$TMPDIR"'
+        steps = f"{show}; srun bash -c '{show}'; srun --export=NONE /bin/bash -c 'PATH=/bin; {show}'"
+        for directives, variables in (("-N 2", {}), ("-N 2", {"TMPDIR": ""}), ("-N 2 --export=NONE", {})):
+            with self.subTest(directives, **variables):
+                seen = self.output(directives, steps, **variables)
+                self.assertEqual((len(seen), len(set(seen))), (5, 2), seen)
+                for directory in seen:
+                    self.assertRegex(directory, r"^/tmp/troupe-job-[\d.]+$")
+                    wait_until(lambda: not os.path.exists(directory))
+        self.assertRegex(self.output("", show, "--launch", "node")[0], "^/tmp/troupe-job-")
 
     def test_kill_on_bad_exit_ends_the_other_tasks(self):
         self.output("-N 2", "srun -K bash -c '[ $SLURM_PROCID = 1 ] || exit 3; exec sleep 600'", status=143)

@@ -80,7 +80,7 @@ void code_launch(Coder& coder, L& launch) {
   fields(launch.command, launch.environment, launch.processes, launch.first_rank, launch.keeps_last_lines);
   fields(launch.workdir, launch.tree, launch.tree_parent, launch.output_file, launch.error_file,
          launch.appends);
-  fields(launch.cpus, launch.has_gpus, launch.requirements, launch.image);
+  fields(launch.cpus, launch.has_gpus, launch.requirements, launch.image, launch.temporary_directory);
   fields(launch.slurm, launch.only_holds_node, launch.refusal);
   fields(launch.grace_ms, launch.time_limit_ms, launch.agent_timeout_ms, launch.memory_limit);
   fields(launch.is_interactive, launch.is_attached, launch.has_terminal);

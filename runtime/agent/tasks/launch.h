@@ -42,6 +42,7 @@ struct Launch {
   bool keeps_last_lines = false;
   std::string workdir;
   std::string tree;
+  std::string temporary_directory;  // See TaskId.
   std::string tree_parent;  // It gets kWorkDirectory, the copy of the tree.
   std::vector<int> cpus;    // The command's affinity, or empty.
   bool has_gpus = false;

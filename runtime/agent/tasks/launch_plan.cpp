@@ -110,8 +110,9 @@ Launch plan_task(wire::Task::Reader task, const NodeSettings& node, const std::s
   launch.requirements = bytes_of(spec.getRequirements());
   launch.image = bytes_of(spec.getImage());
   if (spec.getIsSlurmScript()) plan_slurm_script(task, launch);
-  if (!node.owner) return launch;
   TaskId id = TaskId::read(key);
+  launch.temporary_directory = id.temporary_directory();
+  if (!node.owner) return launch;
   launch.owner_directory = node.owner->directory;
   launch.tree_parent = fmt::format("{}/task-{}", node.owner->directory, id.name());
   launch.account = node.owner->account;

@@ -41,18 +41,22 @@ bool kill_marked_processes(const TaskId& id) {
 }
 
 // The task's owner is not recorded, so this looks in the directory of each user.
+// A user controls the contents of `path`, so they are removed with the rights of the user who owns `owned`.
+void remove_as_owner_of(const std::string& owned, const std::string& path) {
+  struct stat info {};
+  if (::lstat(owned.c_str(), &info) != 0) return;
+  std::optional<Account> account;
+  if (info.st_uid != ::geteuid()) account = Account{info.st_uid, info.st_gid, {}};
+  if (account && ::geteuid() != 0) return;
+  FileAccessAs as_owner(account);
+  remove_tree(path);
+}
+
 void remove_upload_of_user(const TaskId& id, const std::string& users_directory) {
   std::error_code error;
   for (std::filesystem::directory_iterator at(users_directory, error), end; !error && at != end;
-       at.increment(error)) {
-    struct stat info {};
-    if (::lstat(at->path().c_str(), &info) != 0) continue;
-    std::optional<Account> account;
-    if (info.st_uid != ::geteuid()) account = Account{info.st_uid, info.st_gid, {}};
-    if (account && ::geteuid() != 0) continue;
-    FileAccessAs as_owner(account);
-    remove_tree(at->path() / ("task-" + id.name()));
-  }
+       at.increment(error))
+    remove_as_owner_of(at->path(), at->path() / ("task-" + id.name()));
 }
 
 }  // namespace
@@ -66,6 +70,7 @@ void clean_up_lost_task(const TaskId& id, const std::string& directory, const st
   remove_tree(directory + kPartialWorkDirectory);
   remove_tree(directory + kSlurmDirectory);
   remove_upload_of_user(id, users_directory);
+  remove_as_owner_of(id.temporary_directory(), id.temporary_directory());
   (void)write_result(directory, result);  // Without it, the next agent comes to the same conclusion.
 }
 

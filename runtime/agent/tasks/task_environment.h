@@ -15,6 +15,8 @@ namespace troupe::node_tasks {
 
 // Marks the processes of a task, so that they can be found if their supervisor is lost.
 inline constexpr const char* kTaskVariable = "TROUPE_TASK";
+// It is set if TMPDIR is the private directory of the task, and has the same value.
+inline constexpr const char* kPrivateTemporaryVariable = "TROUPE_TMPDIR";
 
 // What the node contributes to one task.
 struct NodeSettings {

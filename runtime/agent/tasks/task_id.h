@@ -22,6 +22,8 @@ struct TaskId {
   // "JOB.ATTEMPT.RANK.STARTED" is the name of the task's directory and the value of TROUPE_TASK.
   std::string name() const;
   std::string cgroup() const { return "task-" + name(); }  // See JobCgroup.
+  // The private TMPDIR. The task's own directory would be too long for the paths of sockets.
+  std::string temporary_directory() const { return "/tmp/troupe-job-" + name(); }
   static std::optional<TaskId> parse(const std::string& name);
 
   auto operator<=>(const TaskId&) const = default;  // NOLINT(modernize-use-nullptr): a false positive

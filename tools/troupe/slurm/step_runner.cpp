@@ -45,7 +45,7 @@ std::vector<T> pick_slots(const std::vector<T>& all, const std::string& indexes)
 class NodePaths {
  public:
   explicit NodePaths(const std::vector<std::string>& environment = {}) {
-    for (std::string name : {slurm::kDirectoryVariable, "TROUPE_PIP_ENVIRONMENT"}) {
+    for (std::string name : {slurm::kDirectoryVariable, "TROUPE_PIP_ENVIRONMENT", "TROUPE_TMPDIR"}) {
       std::optional<std::filesystem::path> theirs = find_variable(environment, name);
       std::filesystem::path ours = environment_value(name.c_str());
       if (!theirs || theirs->empty() || ours.empty()) continue;
@@ -174,6 +174,11 @@ class StepRunner {
     environment_ = paths_.translate(of_script);
     for (const char* name : {"TROUPE_TASK", "TROUPE_HEAD", "TROUPE_TOKEN", "TROUPE_HOME", "SLURM_JOB_GPUS"}) {
       if (const char* value = std::getenv(name)) replace_variable(environment_, name, value);
+    }
+    // As in Slurm, a step has a TMPDIR even if its --export leaves the variable out.
+    if (find_variable(environment_, "TMPDIR").value_or("").empty()) {
+      std::string own = environment_value("TROUPE_TMPDIR", environment_value("TMPDIR").c_str());
+      replace_variable(environment_, "TMPDIR", own.empty() ? "/tmp" : own);
     }
   }
 
