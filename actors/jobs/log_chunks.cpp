@@ -37,7 +37,7 @@ LogChunk read_log_chunk(HeadClient& client, const TaskName& task, std::uint64_t 
   request.setRank(task.rank);
   request.setPosition(position);
   request.setLastLines(last_lines);
-  auto response = call_jobs_admin(client, request);
+  auto response = client.wait(request.send());
   auto from = response.getChunk();
   LogChunk chunk{.start = std::max(position, from.getStart()),
                  .size = from.getSize(),

@@ -32,7 +32,7 @@ void write_filter(wire::JobFilter::Builder to, const JobFilter& from) {
 template <class Request>
 JobIds change_jobs(HeadClient& client, Request& request, const JobFilter& filter) {
   write_filter(request.initFilter(), filter);
-  auto response = call_jobs_admin(client, request);
+  auto response = client.wait(request.send());
   JobIds changed;
   for (std::uint64_t id : response.getJobs()) changed.push_back(id);
   return changed;
@@ -44,7 +44,7 @@ StoppedWork request_change(HeadClient& client, const JobFilter& filter, Describe
   write_filter(request.initFilter(), filter);
   request.setUser(current_user());
   describe(request.initChange());
-  auto response = call_jobs_admin(client, request);
+  auto response = client.wait(request.send());
   StoppedWork changed;
   for (std::uint64_t id : response.getJobs()) changed.jobs.push_back(id);
   for (std::uint64_t id : response.getPrograms()) changed.programs.push_back(id);
@@ -125,26 +125,6 @@ std::uint64_t resolve_job(HeadClient& client, const JobName& name) {
   return resolve_jobs(client, {name}).front();
 }
 
-void check_head_supports(HeadClient& client, const JobSpec& spec) {
-  if (spec.needs_recent_head()) {
-    auto request = jobs_admin(client).supportsJobOptionsRequest();
-    if (!call_jobs_admin(client, request).getHasSingleton() && spec.is_singleton)
-      throw HeadFailed(Error(
-          ErrorKind::mismatch,
-          "the head runs an older release, which does not support --dependency=singleton; upgrade the head"));
-  }
-  if (spec.topology.required.empty()) return;
-  try {
-    client.wait(jobs_admin(client).stacksRequest().send());  // This method is as old as topology levels.
-  } catch (const HeadFailed& failure) {
-    if (failure.is_unreachable()) throw;
-    if (failure.is_unimplemented)
-      throw HeadFailed(
-          Error(ErrorKind::mismatch,
-                "the head runs an older release, which does not support require_topology; upgrade the head"));
-  }
-}
-
 JobPage list_job_page(HeadClient& client, const JobFilter& filter, const JobRange& range) {
   auto request = jobs_admin(client).listJobsRequest();
   write_filter(request.initFilter(), filter);
@@ -158,7 +138,7 @@ JobPage list_job_page(HeadClient& client, const JobFilter& filter, const JobRang
   request.setFoldsArrays(filter.folds_arrays);
   request.setSinceUnixMs(filter.since_ms);
   request.setUntilUnixMs(filter.until_ms);
-  auto response = call_jobs_admin(client, request);
+  auto response = client.wait(request.send());
   JobPage page{read_jobs(response.getJobs(), response.getSubmissions()), response.getTotal(),
                read_jobs(response.getPrograms(), response.getProgramSpecs())};
   for (BatchJob& program : page.programs) program.is_program = true;
@@ -210,7 +190,7 @@ std::size_t count_jobs(HeadClient& client, const JobFilter& filter) {
   try {
     return list_job_page(client, filter, {}).total;
   } catch (const HeadFailed& failure) {
-    if (failure.kind() != ErrorKind::mismatch && failure.kind() != ErrorKind::not_found) throw;
+    if (failure.kind() != ErrorKind::not_found) throw;
     return 0;
   }
 }
@@ -228,7 +208,7 @@ bool await_jobs(HeadClient& client, const JobIds& ids, std::chrono::milliseconds
   request.setTimeoutMs(static_cast<std::uint32_t>(timeout.count()));
   request.setBlockedJob(blocked.job);
   request.setBlockedWorker(blocked.worker);
-  auto answer = call_jobs_admin(client, request);
+  auto answer = client.wait(request.send());
   if (warning != nullptr) *warning = answer.getDeadlock().cStr();
   return answer.getFinished();
 }

@@ -25,9 +25,9 @@ struct JobFilter {
   std::string words;
   bool with_programs = false;        // Lists also have the programs that reserve resources, such as sweeps.
   bool with_ended_programs = false;  // They have the state `stopped`, as their exit status is unknown.
-  bool folds_arrays = false;         // Lists have one job for each array, unless the head is older than 0.5.
+  bool folds_arrays = false;         // Lists have one job for each array.
   // Lists have the jobs that waited or ran in this period. list_job_page() leaves that to the head, which
-  // ignores it for programs and before release 0.5.
+  // ignores it for programs.
   std::int64_t since_ms = 0, until_ms = INT64_MAX;
 };
 
@@ -65,20 +65,6 @@ inline wire::JobsAdmin::Client jobs_admin(HeadClient& client) {
   return client.admin().castAs<wire::JobsAdmin>();
 }
 
-// Like HeadClient::wait, but explains the failure of a head that predates JobsAdmin.
-template <class Request>
-auto call_jobs_admin(HeadClient& client, Request& request) {
-  try {
-    return client.wait(request.send());
-  } catch (const HeadFailed& failure) {
-    if (!failure.is_unimplemented) throw;
-    throw HeadFailed(
-        Error(ErrorKind::mismatch,
-              "the head runs an older release of Troupe, which does not support this command; stop it "
-              "with `troupe down --head-only`, and restart the head with this release"));
-  }
-}
-
 std::optional<JobName> try_parse_job_name(std::string_view word);
 // `field` is for the error message.
 std::vector<JobName> parse_job_names(const std::vector<std::string>& words, const char* field = "JOB");
@@ -95,10 +81,6 @@ void for_each_job(HeadClient& client, const JobFilter& filter, bool details,
 // Returns the job with all its attempts. Fails if the ID is that of an array.
 BatchJob get_batch_job(HeadClient& client, std::uint64_t id);
 
-// Throws HeadFailed if the head is too old to honor an option of the job.
-void check_head_supports(HeadClient& client, const JobSpec& spec);
-
-// For these three, the head of an older release has no batch jobs.
 std::size_t count_jobs(HeadClient& client, const JobFilter& filter);
 std::size_t count_waiting_jobs(HeadClient& client);
 bool is_batch_job(HeadClient& client, std::uint64_t id);  // It is true for an array too.
@@ -119,7 +101,7 @@ JobIds release_jobs(HeadClient& client, const JobFilter& filter);
 JobIds requeue_jobs(HeadClient& client, const JobFilter& filter);
 JobIds signal_jobs(HeadClient& client, const JobFilter& filter, int signal);
 JobIds update_jobs(HeadClient& client, const JobFilter& filter, const JobUpdate& update);
-// Also stops the programs that reserve resources, unless the head is older than release 0.4.
+// Also stops the programs that reserve resources.
 StoppedWork stop_work(HeadClient& client, const JobFilter& filter,
                       std::optional<std::chrono::milliseconds> max_grace);
 

@@ -270,10 +270,6 @@ class TaskLayout {
                                                    : "the name of a node in `troupe list nodes`");
     }
     layout_.allowed_nodes = names;
-    for (const ClusterNode& node : queue().nodes) {  // A head of release 0.4 knows only exclusions.
-      if (!node.name.empty() && std::ranges::count(names, node.name) == 0)
-        request_.excluded_nodes.push_back(node.name);
-    }
   }
 
   SlurmResources wanted_;

@@ -102,12 +102,11 @@ void upload_workdir(JobSpec& spec, const std::optional<std::string>& head) {
 }
 
 Submitted send_job(HeadClient& client, const PreparedJob& job) {
-  check_head_supports(client, job.spec);
   auto request = jobs_admin(client).submitJobRequest();
   write_job_spec(request.initSpec(), job.spec);
   request.setArrayIndexes(kj::arrayPtr(job.array_indexes.data(), job.array_indexes.size()));
   request.setHeld(job.held);
-  auto response = call_jobs_admin(client, request);
+  auto response = client.wait(request.send());
   return {response.getId(), response.getReason().cStr()};
 }
 

@@ -55,12 +55,6 @@ struct JobSpec {
   bool is_singleton = false;
   std::string script_path = {};
 
-  // Releases before 0.4 would ignore these options.
-  bool needs_recent_node() const { return is_slurm_script || !requirements.empty() || !image.empty(); }
-  bool needs_recent_head() const {
-    return needs_recent_node() || !after_any.empty() || !after_failure.empty() || begin != 0 ||
-           !excluded_nodes.empty() || no_requeue || is_singleton;
-  }
   double total(const std::string& resource) const { return resources.amount(resource) * nodes; }
   // Returns how long an attempt is expected to run, or 0 if that is unknown.
   std::int64_t duration() const {

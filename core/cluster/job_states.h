@@ -15,7 +15,7 @@ enum class JobLaunch : std::uint8_t {
 enum class JobState : std::uint8_t { waiting, running, stopping, succeeded, failed, stopped };
 
 enum class WaitReason : std::uint8_t {
-  none,  // The job is not waiting, or the head is older than release 0.4.
+  none,  // The job is not waiting.
   held,
   dependency,
   array_limit,

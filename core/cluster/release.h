@@ -9,14 +9,11 @@
 namespace troupe {
 
 struct Release {
-  std::string version;
+  std::string version;  // It is empty if the peer has stated none.
   std::uint32_t protocol = 0;
   std::uint32_t oldest_protocol = 0;  // The oldest protocol with which this release can work.
 
   static Release current();
-  // These releases state no version, so their peers recognize them by their behavior.
-  static Release v0_1() { return {"0.1", 1, 1}; }
-  static Release v0_2() { return {"0.2", 2, 2}; }
 };
 
 // One side of a connection, as an error names it.
@@ -26,7 +23,8 @@ struct PeerRole {
   static PeerRole program(std::string name) { return {std::move(name), "rebuild"}; }
 };
 
-// Fails with `mismatch` if the two cannot work together. The error names both versions and the remedy.
+// Fails with `mismatch` if one of the two is older than release 0.5, or if their protocols cannot work
+// together. The error names both versions and the remedy.
 Result<void> check_compatible(const PeerRole& first_role, const Release& first, const PeerRole& second_role,
                               const Release& second);
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "core/base/version.h"
 #include "core/protocol/users.capnp.h"
 
 namespace troupe {
@@ -22,7 +23,18 @@ std::shared_ptr<ControlLoop> loop_of_this_thread() {
   return loop;
 }
 
+Error error_of_call(const kj::Exception& failure) {
+  if (failure.getType() != kj::Exception::Type::UNIMPLEMENTED) return error_of(failure);
+  return {
+      ErrorKind::mismatch,
+      fmt::format("this command uses Troupe {0}, and the head or a node runs an older release that does not "
+                  "support it; restart them with Troupe {0}",
+                  version())};
+}
+
 }  // namespace
+
+HeadFailed::HeadFailed(const kj::Exception& failure) : HeadFailed(error_of_call(failure)) {}
 
 HeadClient::HeadClient(const std::optional<std::string>& head, Deadline deadline)
     : HeadClient(locate_head(head), deadline) {}

@@ -20,16 +20,12 @@ namespace troupe {
 // A failed attempt to connect to the head or to call it.
 struct HeadFailed : ThrowsError {
   explicit HeadFailed(const Error& error) : ThrowsError(error) {}
-  explicit HeadFailed(const kj::Exception& failure) : HeadFailed(error_of(failure)) {
-    is_unimplemented = failure.getType() == kj::Exception::Type::UNIMPLEMENTED;
-  }
+  explicit HeadFailed(const kj::Exception& failure);
   const char* what() const noexcept override { return error().message.c_str(); }
   // If this is true, the call may or may not have taken effect.
   bool is_unreachable() const {
     return kind() == ErrorKind::unavailable || kind() == ErrorKind::deadline_exceeded;
   }
-
-  bool is_unimplemented = false;  // The head is of an older release.
 };
 
 class HeadClient {

@@ -1,7 +1,6 @@
 #include "core/control/release_wire.h"
 
 #include "core/control/kj_error.h"
-#include "core/protocol/blobs.capnp.h"
 
 namespace troupe {
 
@@ -12,18 +11,10 @@ void write_current_release(wire::Release::Builder to) {
   to.setOldestProtocol(release.oldest_protocol);
 }
 
-Release read_release(wire::Release::Reader from) {
-  return {from.getVersion().cStr(), from.getProtocol(), from.getOldestProtocol()};
-}
-
-kj::Promise<void> check_head_release(wire::Head::Client head, bool states_release, PeerRole role) {
-  if (states_release) return kj::READY_NOW;
-  // Only the head of release 0.1 has no blob store.
-  auto probe = head.castAs<wire::Door>().blobsRequest().send().ignoreResult();
-  return probe.catch_([role = std::move(role)](kj::Exception&& failure) -> kj::Promise<void> {
-    if (failure.getType() != kj::Exception::Type::UNIMPLEMENTED) return kj::mv(failure);
-    return kj_exception(check_compatible({"the head"}, Release::v0_1(), role, Release::current()).error());
-  });
+void require_compatible(const PeerRole& peer_role, wire::Release::Reader peer, const PeerRole& own_role) {
+  Release release{peer.getVersion().cStr(), peer.getProtocol(), peer.getOldestProtocol()};
+  auto compatible = check_compatible(peer_role, release, own_role, Release::current());
+  if (!compatible) kj::throwFatalException(kj_exception(compatible.error()));
 }
 
 }  // namespace troupe

@@ -59,8 +59,8 @@ struct LinkHello {
   callee @4 :UInt64;
   shared @5 :Bool;          # rings in shared memory follow as file descriptors
   lane @6 :UInt16;          # which lane of the callee
-  release @7 :UInt32;       # Release.protocol; releases 0.1 and 0.2 send 0
-  gpus @8 :Text;            # CUDA_VISIBLE_DEVICES, or "all"; not set by releases 0.1 and 0.2
+  release @7 :UInt32;       # Release.protocol. Release 0.5 reads it.
+  gpus @8 :Text;            # CUDA_VISIBLE_DEVICES, or "all"
   wantsTypes @9 :Bool;      # The caller is in another language, and needs the signatures of all methods.
 }
 

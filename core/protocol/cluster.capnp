@@ -17,16 +17,16 @@ struct NodeInfo {
   objectsPath @5 :Text;     # where its object store takes processes with the same host id; empty: it has none
   objectsPort @6 :UInt16;   # and the agents of other nodes, at `address`
   release @7 :Release;
-  runsJobs @8 :Bool;        # Its agent is a TaskAgent (jobs.capnp).
+  runsJobs @8 :Bool;        # Always true. Release 0.5 reads it.
   expiresUnixMs @9 :Int64;  # The time at which the node must shut down, or 0.
   gpuDistances @10 :Data;   # Mirrors gcs::GpuLinks (gcs/placement/gpu_links.h). It is empty if they are unknown.
-  supportsUsers @11 :Bool;  # It honors Owner.
+  supportsUsers @11 :Bool;  # Always true. Release 0.5 reads it.
   usersObjectsPath @12 :Text;  # The socket of the object stores of users.
   isolationProblem @13 :Text;  # Explains how the node fails to separate the jobs of users, or is empty.
   price @14 :Float64;       # For one hour.
   isUnchecked @15 :Bool;    # It takes no work until TaskMembership.reportFaults says that its checks have passed.
-  changesTasks @16 :Bool;   # Its agent has TaskAgent.changeTask.
-  signalsSteps @17 :Bool;   # The supervisors that it starts understand kSignalForSteps (core/cluster/job_spec.h).
+  changesTasks @16 :Bool;   # Always true. Release 0.5 reads it.
+  signalsSteps @17 :Bool;   # Always true. Release 0.5 reads it.
 }
 
 struct Owner {
@@ -57,7 +57,7 @@ struct TaskKey {
 }
 
 struct Release {
-  # Mirrors troupe::Release (core/cluster/release.h). Releases 0.1 and 0.2 do not send it.
+  # Mirrors troupe::Release (core/cluster/release.h).
   version @0 :Text;
   protocol @1 :UInt32;
   oldestProtocol @2 :UInt32;
@@ -83,8 +83,8 @@ struct JobInfo {
   release @9 :Release;
   manifest @10 :ProgramManifest;  # null: the nodes run `executable` as it is installed there
   owner @11 :Text;          # The head sets it to the authenticated user. It is empty for the cluster token.
-  batchJob @12 :Int64 = -1; # The batch job in which the program runs, or 0. Releases before 0.4 do not set it.
-  hasOutbox @13 :Bool;      # Its durable actors keep undelivered calls. Those of releases before 0.4 would drop them.
+  batchJob @12 :Int64 = -1; # The batch job in which the program runs, or 0. Records of releases before 0.4 lack it.
+  hasOutbox @13 :Bool;      # Always true. Release 0.5 reads it.
 }
 
 enum JournalPlace { node @0; shared @1; store @2; }
@@ -153,7 +153,7 @@ struct GangState {
   nodes @3 :List(Text);     # of each bundle, when it is placed
   waiting @4 :Text;         # why it waits
   failure @5 :Common.Failure;  # it cannot be placed: no cluster like this one could hold it
-  knowsTopology @6 :Bool;   # Older heads leave it false, and ignore `topology` and `excludedNodes`.
+  knowsTopology @6 :Bool;   # Always true. Release 0.5 reads it.
 }
 
 struct ActorSpec {
@@ -182,7 +182,7 @@ struct Placement {
   process @3 :UInt64;
   gpus @4 :List(UInt16);    # slots, for CUDA_VISIBLE_DEVICES
   served @5 :Bool;          # durable: an earlier incarnation was alive, so there is a journal
-  recovery @6 :Recovery;    # Of a durable actor or a trial. Heads and nodes before 0.4 leave it null.
+  recovery @6 :Recovery;    # Of a durable actor or a trial.
 }
 
 struct Consent {
@@ -245,7 +245,7 @@ interface Membership {
   # A node's hold on the cluster. Dropping it, or its connection, is the node's death.
   report @0 (events :List(NodeEvent)) -> ();
   heartbeat @1 () -> (sure :Bool = true, head :UInt64, intervalMs :UInt32);
-  # intervalMs: the time between heartbeats that suffices, which grows with the cluster. Heads before 0.4 leave it 0.
+  # intervalMs: the time between heartbeats that suffices, which grows with the cluster.
   # sure: no other head can have taken over, as far as the store has lately confirmed. head: its number, another with
   # each start.
   workerSession @2 (process :UInt64, client :JobClient) -> (session :Session);
@@ -281,7 +281,7 @@ interface Agent {
 interface Session {
   # What a driver or worker may ask of the head.
   spawn @0 (actors :List(ActorSpec)) -> (spawned :List(Spawned), knowsVariables :Bool, knowsServices :Bool);
-  # Heads before 0.5 ignore ActorOptions.environment, partitioning and followsOwner.
+  # The two flags are always true. Release 0.5 reads them.
   resolve @1 (actor :UInt64, after :UInt32, over :Bool, now :Bool) -> (state :Common.ActorState);  # cancellable
   # Answers when the actor is alive with an incarnation > after, or dead, or known to be infeasible; `over`: or
   # when incarnation `after` has ended, whatever comes next; `now`: or as soon as the head knows the actor.
@@ -322,7 +322,7 @@ interface Session {
   giveWay @18 (actor :UInt64, withGang :Bool) -> (wanted :Bool, actors :List(UInt64));
   # Asks whether reservations should be returned (docs/design/policy.md). `actor` is a worker of the asking process that is
   # between two pieces of work; `withGang` says that it can return its whole gang. Without `actor`, the answer lists the wanted
-  # actors that the process has spawned. Heads before 0.4 ignore the parameters, and set only `wanted`.
+  # actors that the process has spawned.
   gangCreate @19 (gang :Gang) -> (state :GangState);   # may be repeated
   gangAwait @20 (gang :UInt64, after :UInt32, now :Bool) -> (state :GangState);  # cancellable
   # Answers when it was placed more often than that, or is known to fit nowhere; `now`: at once.
@@ -364,7 +364,7 @@ interface JobClient {
   # Returns the stack of each thread that runs the program's code.
   flightRecord @7 (group :UInt64, actor :UInt64) -> (record :Data);
   # Returns the encoded RankReport of a member of a stalled group (runtime/group/flight_recorder.h).
-  handOver @8 (of :Incarnation, emptiesOutbox :Bool) -> ();
+  handOver @8 (of :Incarnation, obsolete1 :Bool) -> ();
   # The durable actor stops serving and takes a snapshot. It serves again if that fails, or if it is not ended soon.
   exportState @9 (of :Incarnation) -> (source :StateSource);
   waits @10 () -> (report :Waits.WaitReport);
@@ -401,8 +401,8 @@ struct NodeView {
   faults @14 :List(NodeFault);
   closed @15 :Bool;         # It is draining or out of service.
   usersObjectsPath @16 :Text;  # As in NodeInfo.
-  setsClosed @17 :Bool;     # Heads before 0.4 leave it false, and those of 0.2 never set `closed`.
-  hostedActors @18 :Int32 = -1;  # Unlike `actors`, it counts no bundles, but the actors in them. Heads before 0.4 do not set it.
+  setsClosed @17 :Bool;     # Always true. Release 0.5 reads it.
+  hostedActors @18 :Int32 = -1;  # Unlike `actors`, it counts no bundles, but the actors in them.
 }
 struct JobView {
   job @0 :UInt64; name @1 :Text; phase @2 :Text; pid @3 :Int32; hostId @4 :Text;
@@ -443,7 +443,7 @@ struct Queue {
 struct QueueView {
   queue @0 :Queue; waiting @1 :UInt32; running @2 :UInt32;  # gangs in it and below it
   used @3 :List(Common.Amount); share @4 :Float64;          # of the cluster, by the resource of which it has most
-  nodes @5 :List(Text);  # The known nodes that it may use, also those that are down. Heads up to 0.4 leave it null.
+  nodes @5 :List(Text);  # The known nodes that it may use, also those that are down.
 }
 struct NodeQuery {       # Describes a batch job that is about to be submitted.
   queue @0 :Text; environment @1 :List(Text);  # Without a queue, the environment decides, as in a submission.

@@ -215,7 +215,7 @@ interface JobsAdmin extends(Telemetry.ObserverAdmin) {
   # greater than `afterId`. `withPrograms` adds the programs that reserve resources, which `total` does not count.
   # Programs that have ended have the state `stopped`. The times select the batch jobs that waited or ran between them.
   # With `foldsArrays`, one job stands for all matches in its array, and has their number for each BatchState at its position
-  # in `stateCounts`. Releases before 0.5 ignore the last four parameters.
+  # in `stateCounts`.
   awaitJobs @2 (ids :List(UInt64), timeoutMs :UInt32, blockedJob :UInt64, blockedWorker :UInt64)
     -> (finished :Bool, deadlock :Text);  # cancellable
   # Returns when all these jobs and arrays have finished, or after the timeout. The caller may name the batch job or the worker
@@ -265,7 +265,7 @@ struct TaskStatus {
 }
 
 interface TaskAgent extends(Cluster.Agent) {
-  # A node with NodeInfo.runsJobs gives this to the head. runTask and stopTask are idempotent.
+  # A node gives this to the head. runTask and stopTask are idempotent.
   runTask @0 (task :Task) -> ();
   stopTask @1 (key :Cluster.TaskKey, graceMs :Int64) -> ();
   # Sends SIGTERM once, and SIGKILL after the shortest grace period that was requested.
@@ -303,10 +303,10 @@ struct BatchJobRecord {
   backfilled @7 :Bool;
   overran @8 :Bool;
   graceMs @9 :Int64;           # Of an attempt that is being stopped.
-  runner @10 :UInt64;          # The actor of release 0.2 that runs the attempt.
-  runnerIncarnation @11 :UInt32;
+  obsolete10 @10 :UInt64;
+  obsolete11 @11 :UInt32;
   wasKilled @12 :Bool;
-  takesChanges @13 :Bool;
+  takesChanges @13 :Bool;      # This and the next are always true. Release 0.5 reads them.
   signalsSteps @14 :Bool;
 }
 

@@ -65,7 +65,7 @@ void ControlStore::on(SubmitJob& e, Actions& out) {
 // A running attempt keeps its resources, but the scheduler needs its new priority and its expected end.
 void ControlStore::refresh_job_gang(const BatchJob& job, Actions& out) {
   auto found = gangs_.find(job.gang);
-  if (found == gangs_.end() || job.runner || found->second.phase == GangPhase::leaving) return;
+  if (found == gangs_.end() || found->second.phase == GangPhase::leaving) return;
   GangRecord& record = found->second;
   if (record.phase == GangPhase::waiting) {
     ReserveGang again{job.gang};
@@ -94,7 +94,6 @@ void ControlStore::kill_batch_job(const JobEnd& e, Actions& out) {
 // Carrying out the job table's effects frees resources, which may start other jobs.
 void ControlStore::settle_all(Actions& out) {
   do {
-    follow_legacy_runners();
     for (JobEffect& effect : batch_.take_effects())
       std::visit([&](auto& one) { carry_out(one, out); }, effect);
     doom_the_doomed(out);
@@ -134,13 +133,7 @@ void ControlStore::carry_out(RunTask& effect, Actions& out) { out.push_back({tur
 void ControlStore::carry_out(LimitTask& effect, Actions& out) { out.push_back({turn_, effect}); }
 void ControlStore::carry_out(DropUpload& effect, Actions& out) { out.push_back({turn_, std::move(effect)}); }
 void ControlStore::carry_out(JobUpdate& effect, Actions& out) { out.push_back({0, std::move(effect)}); }
-
-void ControlStore::carry_out(StopTask& effect, Actions& out) {
-  const BatchJob* job = batch_.job(effect.task.job);
-  if (job == nullptr || !job->runner) return out.push_back({turn_, effect});
-  if (auto gang = gangs_.find(job->gang); gang != gangs_.end())
-    warn_gang(gang->second, effect.grace + kTimeToReport, {"its job is being stopped"}, out);
-}
+void ControlStore::carry_out(StopTask& effect, Actions& out) { out.push_back({turn_, effect}); }
 
 const std::string* ControlStore::owner_of(JobId id) const {
   if (const JobRecord* found = job(id)) return &found->info.owner;
@@ -161,7 +154,7 @@ void ControlStore::start_batch_job(const Start& start) {
   const NodeInfo& first = nodes_.at(start.nodes.front()).info;
   for (NodeId id : start.nodes) {
     const NodeInfo& node = nodes_.at(id).info;
-    nodes.push_back({id, node.name, node.changes_tasks, node.signals_steps});
+    nodes.push_back({id, node.name});
     const NodeInfo& unreachable = is_loopback_address(first.address) ? first : node;
     if (batch_.spec(*job).launch == JobLaunch::once || node.host_id == first.host_id ||
         !is_loopback_address(unreachable.address))
@@ -206,7 +199,7 @@ void ControlStore::end_jobs_without_gangs() {
   for (JobId id : std::set(batch_.running())) {
     const BatchJob& job = *batch_.job(id);
     const GangRecord* record = gang(job.gang);
-    if (job.runner || (record != nullptr && record->phase != GangPhase::waiting)) continue;
+    if (record != nullptr && record->phase != GangPhase::waiting) continue;
     for (std::uint32_t rank = 0, tasks = job.history.back().tasks; rank < tasks; ++rank)
       batch_.node_lost(id, rank, "the head could not restore the job's reservation", true, now_);
   }

@@ -32,8 +32,7 @@ std::string ControlStore::check() const {
   if (std::string bad = batch_.check(); !bad.empty()) return bad;
   for (const auto& [id, job] : batch_.jobs()) {
     const GangRecord* record = gang(job.gang);
-    if (job.gang && !job.runner &&
-        (record == nullptr || job.is_running() == (record->phase == GangPhase::waiting)))
+    if (job.gang && (record == nullptr || job.is_running() == (record->phase == GangPhase::waiting)))
       return "job " + to_string(id) + ": its gang does not match its state";
   }
   std::uint64_t counts[5] = {};

@@ -205,7 +205,6 @@ class ControlStore {
   void on(ChangeJobs&, Actions&);
   void on(TasksReported&, Actions&);
   void on(ImportJobs&, Actions&);
-  void on(LegacyCommandEnded&, Actions&);
   void on(FaultsReported&, Actions&);
 
   // Nodes and GPUs that are out of service (health.cpp).
@@ -304,7 +303,6 @@ class ControlStore {
   std::vector<NodeId> excluded_for_job(GangId gang) const;
   std::string explain_exclusions(const BatchJob& job) const;
   JobReason explain_wait(const BatchJob& job, const GangRecord& gang) const;
-  void follow_legacy_runners();
 
   // Actors.
   SpawnResult spawn_one(ProcessId session, const ProcessRecord& from, SpecPtr spec, Turn& after,
@@ -515,8 +513,6 @@ class ControlStore {
   bool nodes_changed_ = false;
   JobTable batch_{options_.jobs};
   FailureLedger failures_{options_.max_job_failures};
-  std::set<NodeId> legacy_nodes_;                       // Their agents cannot run batch jobs.
-  std::vector<NodeId> older_nodes_;                     // Their agents are of release 0.3.
   std::vector<std::pair<NodeId, Time>> limited_nodes_;  // These expire at that time.
   Time exclusions_due_ = 0;  // Until then, the jobs' excluded nodes are up to date.
   AllocationTable allocations_;

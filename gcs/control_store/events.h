@@ -199,15 +199,10 @@ struct TasksReported {
   std::vector<TaskStatus> tasks;
   bool closed = false;  // The node starts no more tasks.
 };
-// The table that this actor of release ff7d47d has kept. The actor ends.
+// The table that this actor of release 0.2 has kept. The actor ends.
 struct ImportJobs {
   ActorId keeper;
   std::vector<LegacyJob> jobs;
-};
-// A runner of that release has reported how its command ended, as in "exited with status 3".
-struct LegacyCommandEnded {
-  JobId job;
-  std::string description;
 };
 
 // Reports of an agent.
@@ -257,12 +252,11 @@ struct Shutdown {
   bool forget = false;
 };  // every job ends, every node leaves; detached durable actors wait for the next head, unless `forget`
 
-using Event =
-    std::variant<NodeJoin, NodeLost, NodeReturnFailed, JobReturnFailed, NodeRemove, NodeDrain, JobOpen,
-                 JobEnd, SessionOpen, SessionClosed, Spawn, Resolve, Find, Kill, TakeOver, Lend, GangCreate,
-                 GangAwait, GangRemove, SetQueues, SetInstance, Ready, ActorAlive, ActorFailed, ProcessEnded,
-                 ActorDestroyed, JobEndedOn, Acknowledge, Tick, Shutdown, SubmitJob, ChangeJobs,
-                 TasksReported, ImportJobs, LegacyCommandEnded, FaultsReported, ProgramChecked, RestoreState,
-                 HandedOver, ResumeActor, Renew, JournalMoved>;
+using Event = std::variant<NodeJoin, NodeLost, NodeReturnFailed, JobReturnFailed, NodeRemove, NodeDrain,
+                           JobOpen, JobEnd, SessionOpen, SessionClosed, Spawn, Resolve, Find, Kill, TakeOver,
+                           Lend, GangCreate, GangAwait, GangRemove, SetQueues, SetInstance, Ready, ActorAlive,
+                           ActorFailed, ProcessEnded, ActorDestroyed, JobEndedOn, Acknowledge, Tick, Shutdown,
+                           SubmitJob, ChangeJobs, TasksReported, ImportJobs, FaultsReported, ProgramChecked,
+                           RestoreState, HandedOver, ResumeActor, Renew, JournalMoved>;
 
 }  // namespace troupe::gcs

@@ -73,10 +73,6 @@ Result<JobSpec> ControlStore::updated_spec(const std::vector<const BatchJob*>& j
       return refuse_change(fmt::format("only a waiting job can change its queue, and job {} is {}",
                                        job->id.value, name_of(job->state)));
     spec.resources = before.resources;
-    if (spec.time_limit != before.time_limit && !job->takes_changes)
-      return refuse_change(
-          fmt::format("the time limit of job {} cannot change, because an earlier release has started it",
-                      job->id.value));
     // It has overtaken other jobs on the strength of its old limit, so it gives way to them after that.
     if (!job->backfilled || spec.time_limit == before.time_limit) continue;
     if (job->overran)

@@ -85,7 +85,7 @@ std::vector<TaskKey> ControlStore::tasks_on(const std::string& node) const {
   std::vector<TaskKey> tasks;
   for (JobId id : batch_.running()) {
     const BatchJob& job = *batch_.job(id);
-    for (std::uint32_t rank = 0; rank < job.places.size() && !job.runner; ++rank)
+    for (std::uint32_t rank = 0; rank < job.places.size(); ++rank)
       if (job.history.back().nodes[rank] == node && !job.places[rank].is_over())
         tasks.push_back(job.key(rank));
   }
@@ -148,15 +148,11 @@ void ControlStore::reconcile_tasks(NodeId id, const std::vector<TaskKey>& tasks,
 
 void ControlStore::list_limited_nodes() {
   limited_nodes_.clear();
-  older_nodes_.clear();
   exclusions_due_ = now_ + kExclusionInterval;
   for (const auto& [id, node] : nodes_) {
     if (node.phase == NodePhase::dead) continue;
-    if (!node.info.runs_jobs) legacy_nodes_.insert(id);
-    if (node.info.runs_jobs && !node.info.changes_tasks) older_nodes_.push_back(id);
     if (node.info.expires != 0) limited_nodes_.emplace_back(id, node.info.expires);
   }
-  std::erase_if(legacy_nodes_, [&](NodeId id) { return placement_.node(id) == nullptr; });
 }
 
 Time ControlStore::required_lifetime(GangId gang) const {
@@ -166,9 +162,7 @@ Time ControlStore::required_lifetime(GangId gang) const {
 }
 
 std::vector<NodeId> ControlStore::excluded_for_job(GangId gang) const {
-  std::vector<NodeId> excluded(legacy_nodes_.begin(), legacy_nodes_.end());
-  if (const BatchJob* job = batch_job_of(gang); job != nullptr && batch_.spec(*job).needs_recent_node())
-    excluded.insert(excluded.end(), older_nodes_.begin(), older_nodes_.end());
+  std::vector<NodeId> excluded;
   if (Time needed = required_lifetime(gang); needed > 0) {
     for (auto [id, expires] : limited_nodes_)
       if (expires < exclusions_due_ + needed) excluded.push_back(id);
@@ -199,9 +193,6 @@ std::string ControlStore::explain_exclusions(const BatchJob& job) const {
     if (slots == nullptr || !slots->could_hold(spec.resources) || !filter.admits(slots->total())) continue;
     if (std::find(excluded.begin(), excluded.end(), id) == excluded.end()) {
       if (++usable >= spec.nodes || spec.launch == JobLaunch::once) return {};
-    } else if (!node.info.runs_jobs || (spec.needs_recent_node() && !node.info.changes_tasks)) {
-      reason = fmt::format("node {} runs an older release, which cannot start {}; restart it", node.info.name,
-                           node.info.runs_jobs ? "this job" : "jobs");
     } else if (reason.empty()) {
       reason = fmt::format("it needs {}, but node {} reaches its time limit in {}", time_text(needed),
                            node.info.name, time_text(std::max<Time>(node.info.expires - now_, 0)));

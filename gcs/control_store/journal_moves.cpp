@@ -55,8 +55,7 @@ Result<std::vector<NodeId>> ControlStore::journal_destinations(const ActorRecord
   for (const auto& [id, node] : nodes_) {
     bool is_lasting = !is_autoscaled(node) && node.info.expires == 0;
     if (node.phase != NodePhase::alive || !accepts_work(node) || !is_lasting) continue;
-    bool runs_program =
-        !jobs_.at(record.job).refusing_nodes.contains(id) && (spec.user.empty() || node.info.supports_users);
+    bool runs_program = !jobs_.at(record.job).refusing_nodes.contains(id);
     const NodeSlots& slots = *placement_.node(id);
     if (runs_program && slots.could_hold(spec.resources) && filter.admits(slots.total())) found.push_back(id);
   }

@@ -1,6 +1,4 @@
 // Migrates the jobs of release 0.2, in which one actor kept the table and another ran each job.
-#include <cstdio>
-
 #include "gcs/control_store/control_store.h"
 
 namespace troupe::gcs {
@@ -26,14 +24,6 @@ void inherit_environment(JobSpec& spec, const JobInfo& submitter) {
   for (auto& [name, entry] : entries) spec.environment.push_back(std::move(entry));
 }
 
-std::int32_t status_in(const std::string& description) {
-  constexpr int kSignalBase = 128;
-  int number = 0;
-  if (std::sscanf(description.c_str(), "exited with status %d", &number) == 1) return number;
-  if (std::sscanf(description.c_str(), "was killed by signal %d", &number) == 1) return kSignalBase + number;
-  return 1;
-}
-
 }  // namespace
 
 void ControlStore::on(ImportJobs& e, Actions& out) {
@@ -43,6 +33,7 @@ void ControlStore::on(ImportJobs& e, Actions& out) {
     at->second.departure = Departure::deletion;
     doomed_.push_back({id, failure(ErrorKind::cancelled, "the head has taken over its jobs", at->second)});
   };
+  std::vector<TaskStatus> interrupted;
   for (LegacyJob& legacy : e.jobs) {
     BatchJob& job = legacy.job;
     const JobRecord* submitter = this->job(job.id);
@@ -52,51 +43,17 @@ void ControlStore::on(ImportJobs& e, Actions& out) {
       job.held = job.state == JobState::waiting;
       job.note = "the earlier release did not store its environment, so it has only the variables of --env";
     }
-    const ActorRecord* runner = actor(named(legacy_runner_name(job.id)));
-    if (job.is_running()) {
-      job.places = {{{}, TaskState::started}};
-      // Without a live runner, follow_legacy_runners() ends the attempt.
-      job.runner = runner != nullptr ? runner->spec->actor : e.keeper;
-      job.runner_incarnation = runner != nullptr ? runner->incarnation : kAllIncarnations;
-      job.gang = named_gang(legacy_runner_name(job.id));
-    } else {
-      if (runner != nullptr) retire(runner->spec->actor);
-      remove_gang(named_gang(legacy_runner_name(job.id)), "the head has taken over its job", out);
-    }
+    retire(named(legacy_runner_name(job.id)));
+    remove_gang(named_gang(legacy_runner_name(job.id)), "the head has taken over its job", out);
+    if (!job.is_running()) continue;
+    job.places = {{{}, TaskState::started}};
+    bool is_ending = job.history.back().cause != AttemptCause::none;
+    interrupted.push_back(
+        {job.key(0), AttemptCause::node_lost, kNoStatus, is_ending ? "" : "the job's runner is gone"});
   }
   retire(e.keeper);
   batch_.import(std::move(e.jobs), now_);
-}
-
-void ControlStore::on(LegacyCommandEnded& e, Actions&) {
-  const BatchJob* job = batch_.job(e.job);
-  if (job == nullptr || !job->runner) return;
-  batch_.report({job->key(0), AttemptCause::exited, status_in(e.description), e.description}, now_);
-}
-
-void ControlStore::follow_legacy_runners() {
-  if (batch_.followed().empty()) return;
-  for (JobId id : std::set(batch_.followed())) {
-    const BatchJob& job = *batch_.job(id);
-    const ActorRecord* runner = actor(job.runner);
-    if (runner != nullptr && runner->incarnation == job.runner_incarnation &&
-        (runner->phase == ActorPhase::starting || runner->phase == ActorPhase::alive))
-      continue;
-    const GangRecord* record = gang(job.gang);
-    TaskStatus status{job.key(0), AttemptCause::node_lost, kNoStatus, "the job's runner is gone"};
-    if (job.history.back().cause != AttemptCause::none) {
-      status.message.clear();
-    } else if (record != nullptr && record->was_evicted) {
-      status.cause = AttemptCause::preempted;
-      status.message = record->eviction.why;
-    } else if (job.runner_incarnation != kAllIncarnations &&
-               (runner == nullptr || runner->phase == ActorPhase::dead)) {
-      // A runner ends itself after its command, and the node's next report brings the exit status.
-      batch_.node_lost(id, 0, status.message, false, now_);
-      continue;
-    }
-    batch_.report(status, now_);
-  }
+  for (const TaskStatus& status : interrupted) batch_.report(status, now_);
 }
 
 }  // namespace troupe::gcs

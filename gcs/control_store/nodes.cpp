@@ -154,8 +154,6 @@ void ControlStore::return_node(NodeId id, NodeRecord& node, NodeJoin& join, Acti
   node.info.address = join.info.address;
   node.info.price = join.info.price;
   node.info.is_unchecked = join.info.is_unchecked;
-  node.info.changes_tasks = join.info.changes_tasks;
-  node.info.signals_steps = join.info.signals_steps;
   node.unknown_tasks.clear();
   placement_.set_open(id, accepts_work(node));
   std::set<JobId> leased = node.jobs;

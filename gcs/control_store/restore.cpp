@@ -84,8 +84,6 @@ std::vector<Dangling> ControlStore::restore(Snapshot snapshot, Time now, Actions
   for (BatchJob& job : snapshot.batch.jobs) {
     note_age(job.submitted);
     if (job.state == JobState::waiting) deadlines_.insert(scheduling_resumes_ = now + kRejoinTime);
-    for (const StoredGang& stored : job.runner ? snapshot.gangs : std::vector<StoredGang>())
-      if (stored.spec->name == legacy_runner_name(job.id)) job.gang = stored.spec->demand.id;
   }
   batch_.restore(std::move(snapshot.batch), now + options_.grace, now);
   for (StoredGang& stored : snapshot.gangs)

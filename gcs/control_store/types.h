@@ -53,16 +53,12 @@ struct NodeInfo {
   Resources resources;
   std::string objects_path;  // of its object store; see wire::NodeInfo
   std::uint16_t objects_port = 0;
-  bool runs_jobs = false;
   Time expires = 0;                              // The time at which it must shut down, or 0.
   std::vector<std::uint8_t> gpu_distances = {};  // See GpuLinks.
-  bool supports_users = false;
   std::string users_objects_path = {};
   std::string isolation_problem = {};
   double price = 0;  // For one hour.
   bool is_unchecked = false;
-  bool changes_tasks = false;
-  bool signals_steps = false;
 };
 
 // Mirrors wire::NodeFault.
@@ -99,7 +95,6 @@ struct JobInfo {
   ProgramManifest manifest = {};
   std::string owner = {};  // A user, or empty for the cluster token.
   JobId batch_job = {};    // The batch job in which it runs, as the program has stated.
-  bool has_outbox = true;  // It is false for releases before 0.4.
 };
 
 // Each user has their own names for actors and gangs. Others write such a name as "~USER/NAME".

@@ -219,10 +219,7 @@ kj::Promise<void> AdminServant::stacks(StacksContext context) {
         context.getResults().setText(text(title + "\n" + text(response.getText())));
       },
       [title](kj::Exception&& failure) {
-        fail(ErrorKind::unavailable,
-             failure.getType() == kj::Exception::Type::UNIMPLEMENTED
-                 ? title + " was built with an older release, which cannot show stacks"
-                 : title + ": " + error_of(failure).message);
+        fail(ErrorKind::unavailable, title + ": " + error_of(failure).message);
       });
   return answered.exclusiveJoin(head().timer().afterDelay(kStacksTimeout).then([title] {
     fail(ErrorKind::deadline_exceeded, title + " did not respond within 25s; its process may be stopped");

@@ -45,7 +45,6 @@ kj::Promise<void> DeadlockWatch::ask(std::vector<ProcessId> processes,
                    round = std::weak_ptr(waits)](capnp::Response<wire::JobClient::WaitsResults>&& answer) {
       if (auto open = round.lock()) open->processes[process] = read_wait_report(answer.getReport());
     };
-    // Releases before 0.5 do not have this method.
     head_.background(peer->client()
                          .waitsRequest()
                          .send()

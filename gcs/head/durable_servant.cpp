@@ -70,11 +70,7 @@ kj::Promise<void> AdminServant::settleMessages(SettleMessagesContext context) {
     request.initOf().setActor(record.spec->actor.value);
     request.getOf().setIncarnation(record.incarnation);
     request.setDiscards(params.getDiscards());
-    return request.send().ignoreResult().catch_([target = params.getTarget()](kj::Exception&& failure) {
-      if (failure.getType() != kj::Exception::Type::UNIMPLEMENTED) kj::throwFatalException(kj::mv(failure));
-      refuse_target(ErrorKind::mismatch, target,
-                    "was built with a release before 0.5, which keeps no messages");
-    });
+    return request.send().ignoreResult();
   });
 }
 
@@ -93,11 +89,7 @@ kj::Promise<void> AdminServant::export_running(ExportStateContext context) {
   request.initOf().setActor(record.spec->actor.value);
   request.getOf().setIncarnation(record.incarnation);
   return request.send().then(
-      [context](auto&& response) mutable { context.getResults().setSource(response.getSource()); },
-      [target](kj::Exception&& failure) {
-        if (failure.getType() != kj::Exception::Type::UNIMPLEMENTED) kj::throwFatalException(kj::mv(failure));
-        refuse_target(ErrorKind::mismatch, target, "was built with a release before 0.4; upgrade it first");
-      });
+      [context](auto&& response) mutable { context.getResults().setSource(response.getSource()); });
 }
 
 kj::Promise<void> AdminServant::restoreState(RestoreStateContext context) {
@@ -117,15 +109,7 @@ kj::Promise<void> AdminServant::restoreState(RestoreStateContext context) {
   auto done = head().ask([&](RequestId request) {
     return RestoreState{request, actor, read_consent(params.getConsent())};
   });
-  // A program or a node of an earlier release restarts the actor without asking for the state.
-  return done
-      .then([this, actor, target = params.getTarget()](kj::Own<Answer>&&) {
-        auto restore = head().restores().find(actor);
-        if (restore != head().restores().end() && restore->second.was_requested) return;
-        refuse_target(ErrorKind::mismatch, target,
-                      "was not restored, because its program or its node has a release before 0.4");
-      })
-      .attach(kj::mv(forget));
+  return done.ignoreResult().attach(kj::mv(forget));
 }
 
 kj::Promise<void> SessionServant::stateToRestore(StateToRestoreContext context) {
@@ -135,7 +119,6 @@ kj::Promise<void> SessionServant::stateToRestore(StateToRestoreContext context) 
   auto restore = head().restores().find(actor);
   if (restore == head().restores().end())
     return kj_exception(Error(ErrorKind::not_found, "the command that restores its state has exited"));
-  restore->second.was_requested = true;
   context.getResults().setSource(restore->second.source);
   return kj::READY_NOW;
 }

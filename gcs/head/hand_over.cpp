@@ -21,12 +21,11 @@ kj::Promise<void> request_hand_over(HeadState& head, HandOver hand_over) {
   auto request = worker->client().handOverRequest();
   request.initOf().setActor(hand_over.actor.value);
   request.getOf().setIncarnation(hand_over.incarnation);
-  JobId next = head.core().actor(hand_over.actor)->upgrade->to;
-  request.setEmptiesOutbox(!head.core().job(next)->info.has_outbox);
   return request.send().ignoreResult().then(
       [finish] { return finish(nullptr); },
       [retry, finish](kj::Exception&& failure) -> kj::Promise<void> {
-        // Programs of releases before 0.4 cannot take a snapshot on request.
+        // The stored program of a detached actor may be too old to take a snapshot. Its journal has the
+        // state.
         if (failure.getType() == kj::Exception::Type::UNIMPLEMENTED) return finish(nullptr);
         Error why = error_of(failure);
         if (connection_lost(failure) || why.kind == ErrorKind::actor_died) return retry();

@@ -40,7 +40,6 @@ class Observer;
 // A state that a command offers to a durable actor.
 struct PendingRestore {
   wire::StateSource::Client source;
-  bool was_requested = false;
 };
 
 class HeadState : public std::enable_shared_from_this<HeadState>, public kj::TaskSet::ErrorHandler {

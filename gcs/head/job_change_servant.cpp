@@ -99,16 +99,6 @@ kj::Promise<JobsChanged> AdminServant::signal_jobs(const JobFilter& filter, int 
   std::vector<std::pair<NodeOutbox*, TaskKey>> tasks;
   for (const BatchJob* job : *selected) {
     if (!job->is_running()) continue;
-    if (!job->takes_changes)
-      return refuse(
-          ErrorKind::mismatch,
-          fmt::format("job {} takes no signals, because an earlier release has started it", job->id.value));
-    if ((signal & kSignalForSteps) != 0 && !job->signals_steps)
-      return refuse(
-          ErrorKind::mismatch,
-          fmt::format("the steps of job {} take no signals, because a node of an earlier release has "
-                      "started it; `scancel --batch` signals its script",
-                      job->id.value));
     for (std::uint32_t rank = 0; rank < job->places.size(); ++rank) {
       const TaskPlace& place = job->places[rank];
       if (place.is_over()) continue;

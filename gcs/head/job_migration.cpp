@@ -2,8 +2,6 @@
 
 #include <fmt/core.h>
 
-#include <cstdlib>
-
 #include "core/base/log.h"
 #include "core/control/kj_error.h"
 #include "gcs/head/head_state.h"
@@ -31,17 +29,6 @@ kj::Promise<void> migrate_jobs(HeadState& head) {
                              kLegacyManagerName, jobs.error().message));
     log(Level::info, fmt::format("migrating {} jobs of the earlier release", jobs->size()));
     head.apply(ImportJobs{manager, std::move(*jobs)});
-  });
-}
-
-void take_legacy_endings(HeadState& head, telemetry::Report& report) {
-  constexpr std::string_view kPrefix = "the command of job ";
-  std::erase_if(report.endings, [&](const telemetry::Ending& ending) {
-    if (!ending.what.starts_with(kPrefix)) return false;
-    JobId job{std::strtoull(ending.what.c_str() + kPrefix.size(), nullptr, 10)};
-    if (!head.core().batch().followed().contains(job)) return false;
-    head.apply(LegacyCommandEnded{job, ending.why});
-    return true;
   });
 }
 

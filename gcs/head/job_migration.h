@@ -3,8 +3,6 @@
 
 #include <kj/async.h>
 
-#include "core/telemetry/report.h"
-
 namespace troupe::gcs {
 
 class HeadState;
@@ -12,8 +10,5 @@ class HeadState;
 // Imports the table of that release's job manager, if the store has one. It must resolve before nodes can
 // join. An unreadable table stays in the store, with a warning. It is rejected if the store is unavailable.
 kj::Promise<void> migrate_jobs(HeadState& head);
-// That release's runners report the end of their command as telemetry. This removes and applies those
-// reports.
-void take_legacy_endings(HeadState& head, telemetry::Report& report);
 
 }  // namespace troupe::gcs

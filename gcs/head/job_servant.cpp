@@ -303,11 +303,9 @@ kj::Promise<void> AdminServant::execInJob(ExecInJobContext context) {
   require(Access::own, job.id);
   std::uint32_t rank = params.getRank();
   if (params.getRequest().getResumes()) return resume_session(head(), job, context);
-  if (!job.is_running() || job.runner)
+  if (!job.is_running())
     refuse_call(ErrorKind::invalid_argument,
-                job.runner
-                    ? fmt::format("job {} was started by an earlier release", job.id.value)
-                    : fmt::format("job {} must be running, but is {}", job.id.value, name_of(job.state)));
+                fmt::format("job {} must be running, but is {}", job.id.value, name_of(job.state)));
   if (rank >= job.places.size())
     refuse_call(
         ErrorKind::invalid_argument,

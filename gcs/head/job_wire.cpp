@@ -165,11 +165,9 @@ void write(wire::BatchJobRecord::Builder to, const BatchJob& from) {
   to.setBackfilled(from.backfilled);
   to.setOverran(from.overran);
   to.setGraceMs(from.grace);
-  to.setRunner(from.runner.value);
-  to.setRunnerIncarnation(from.runner_incarnation);
   to.setWasKilled(from.was_killed);
-  to.setTakesChanges(from.takes_changes);
-  to.setSignalsSteps(from.signals_steps);
+  to.setTakesChanges(true);
+  to.setSignalsSteps(true);
 }
 
 BatchJob read(wire::BatchJobRecord::Reader from) {
@@ -203,11 +201,7 @@ BatchJob read(wire::BatchJobRecord::Reader from) {
   job.backfilled = from.getBackfilled();
   job.overran = from.getOverran();
   job.grace = from.getGraceMs();
-  job.runner = {from.getRunner()};
-  job.runner_incarnation = from.getRunnerIncarnation();
   job.was_killed = from.getWasKilled();
-  job.takes_changes = from.getTakesChanges();
-  job.signals_steps = from.getSignalsSteps();
   KJ_REQUIRE(job.is_running() ? !job.history.empty() && job.places.size() == job.history.back().tasks
                               : job.places.empty());
   return job;

@@ -25,9 +25,7 @@ void JournalMover::start_moves() {
     ActorId actor = queue_.front();
     ++running_;
     auto failed = [this, actor](kj::Exception&& failure) {
-      bool is_old_node = failure.getType() == kj::Exception::Type::UNIMPLEMENTED;
-      moves_.at(actor).failure =
-          is_old_node ? "a node of a release before 0.5 cannot move journals" : error_of(failure).message;
+      moves_.at(actor).failure = error_of(failure).message;
     };
     head_.background(
         head_.timer()

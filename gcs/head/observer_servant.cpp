@@ -1,7 +1,6 @@
 // The head's calls that the observer handles (core/protocol/telemetry.capnp).
 #include "core/control/kj_error.h"
 #include "core/telemetry/wire.h"
-#include "gcs/head/job_migration.h"
 #include "gcs/head/job_wire.h"
 #include "gcs/head/servants.h"
 #include "gcs/head/views.h"
@@ -32,7 +31,6 @@ kj::Promise<void> MembershipServant::observe(ObserveContext context) {
 
 kj::Promise<void> SessionServant::observe(ObserveContext context) {
   auto update = telemetry::read_report(context.getParams().getReport());
-  if (caller().has_cluster_token()) take_legacy_endings(head(), update);
   context.getResults().setRecordMs(
       observer_of(head()).report(process_, {caller().user, job_.value}, std::move(update), head().now()));
   return kj::READY_NOW;

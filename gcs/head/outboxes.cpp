@@ -42,8 +42,7 @@ void NodeOutbox::start_job(const JobInfo& info) {
   tasks_.add(request.send().ignoreResult());
 }
 
-// The agent limits the time for staging. An agent of an earlier release does not know the method, and
-// reports a refusal only when it gets an actor.
+// The agent limits the time for staging.
 void NodeOutbox::check_program(const CheckProgram& check) {
   auto request = agent_.checkProgramRequest();
   request.setJob(check.job.value);

@@ -51,38 +51,18 @@ kj::Promise<void> job_over(std::weak_ptr<HeadState> weak, JobId id, std::vector<
       [weak, id, nodes = std::move(nodes), limit] { return job_over(weak, id, nodes, limit); });
 }
 
-// Of the two releases that state no version, only ff7d47d sends TROUPE_CALLED_AS.
-Release release_of_driver(wire::JobInfo::Reader info) {
-  if (info.hasRelease()) return read_release(info.getRelease());
-  for (auto entry : info.getEnvironment()) {
-    if (entry.startsWith("TROUPE_CALLED_AS=")) return Release::v0_2();
-  }
-  return Release::v0_1();
-}
-
-void require_compatible(const PeerRole& role, const Release& release) {
-  auto compatible = check_compatible(role, release, {"the head"}, Release::current());
-  if (!compatible) kj::throwFatalException(kj_exception(compatible.error()));
-}
-
 }  // namespace
 
 void HeadServant::admit_node(const NodeInfo& info) const {
   if (head().options().requires_tls && !has_certificate_)
     deny("node " + info.name, "a node must present a TLS certificate of the cluster's certificate authority");
-  if (!info.supports_users && head().access().users().has_users())
-    kj::throwFatalException(kj_exception(
-        Error(ErrorKind::mismatch,
-              "this cluster has users, and this node's release cannot keep them apart; upgrade it")));
 }
 
 kj::Promise<void> HeadServant::join(JoinContext context) {
   head().refuse_if_overloaded();
   auto params = context.getParams();
   NodeInfo info = read(params.getInfo());
-  // Nodes of f7f83ad and ff7d47d look alike here. A program detects the former when it starts there.
-  if (params.getInfo().hasRelease())
-    require_compatible({"this node"}, read_release(params.getInfo().getRelease()));
+  require_compatible({"this node"}, params.getInfo().getRelease(), {"the head"});
   admit_node(info);
   std::vector<JobId> jobs;
   for (auto job : params.getJobs()) jobs.push_back({job});
@@ -114,7 +94,7 @@ kj::Promise<void> HeadServant::openJob(OpenJobContext context) {
   head().refuse_if_overloaded();
   auto params = context.getParams();
   JobInfo info = read(params.getInfo());
-  if (!info.job) require_compatible(PeerRole::program("this program"), release_of_driver(params.getInfo()));
+  require_compatible(PeerRole::program("this program"), params.getInfo().getRelease(), {"the head"});
   info.owner = caller().user;
   if (const JobRecord* known = head().core().job(info.job);
       known != nullptr && known->info.owner != info.owner)
@@ -264,7 +244,8 @@ kj::Promise<void> MembershipServant::checkJournals(CheckJournalsContext context)
   auto fates = context.getResults().initFates(journals.size());
   for (unsigned i = 0; i < journals.size(); ++i) {
     const ActorRecord* record = head().core().actor({journals[i].getActor()});
-    if (record == nullptr || !record->spec->durability || record->spec->durability->key != journals[i].getKey())
+    if (record == nullptr || !record->spec->durability ||
+        record->spec->durability->key != journals[i].getKey())
       fates.set(i, wire::JournalFate::UNKNOWN);
     else if (record->is_deleted())
       fates.set(i, wire::JournalFate::DELETED);
@@ -297,8 +278,9 @@ kj::Promise<void> SessionServant::spawn(SpawnContext context) {
       spawn.actors.push_back(std::move(spec));
   }
   const ProcessRecord* process = head().core().process(process_);
-  bool outlives_driver = std::any_of(spawn.actors.begin(), spawn.actors.end(),
-                                     [](const SpecPtr& spec) { return (spec->detached || spec->durability) && !is_cluster_service(spec->class_name); });
+  bool outlives_driver = std::any_of(spawn.actors.begin(), spawn.actors.end(), [](const SpecPtr& spec) {
+    return (spec->detached || spec->durability) && !is_cluster_service(spec->class_name);
+  });
   if (process != nullptr && outlives_driver) head().program_files(job_).retain(process->job);
   context.releaseParams();
   allow_cancellation(context);

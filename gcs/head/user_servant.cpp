@@ -19,16 +19,6 @@ void throw_unless_ok(const Result<void>& result) {
   if (!result) kj::throwFatalException(kj_exception(result.error()));
 }
 
-Result<void> check_nodes_support_users(const ControlStore& core) {
-  for (const auto& [id, node] : core.nodes()) {
-    if (node.phase == NodePhase::dead || node.info.supports_users) continue;
-    return Error(
-        ErrorKind::mismatch,
-        fmt::format("node {} runs a release that cannot keep users apart; upgrade it first", node.info.name));
-  }
-  return {};
-}
-
 std::string describe_user(const User& user) {
   return fmt::format("role {}, account {}", to_string(user.role), user.account);
 }
@@ -78,7 +68,6 @@ kj::Promise<void> AdminServant::addUser(AddUserContext context) {
   User given = read(context.getParams().getUser());
   User user{given.name, given.role, given.account.empty() ? given.name : given.account, false, head().now()};
   throw_unless_ok(head().access().users().check_new(user));
-  throw_unless_ok(check_nodes_support_users(head().core()));
   context.getResults().setToken(text(head().access().issue_token(user)));
   audit("add user", "user " + user.name, describe_user(user));
   return head().access().save(user);

@@ -35,16 +35,12 @@ NodeInfo read(wire::NodeInfo::Reader from) {
           read(from.getResources()),
           text(from.getObjectsPath()),
           from.getObjectsPort(),
-          from.getRunsJobs(),
           from.getExpiresUnixMs(),
           {from.getGpuDistances().begin(), from.getGpuDistances().end()},
-          from.getSupportsUsers(),
           text(from.getUsersObjectsPath()),
           text(from.getIsolationProblem()),
           from.getPrice(),
-          from.getIsUnchecked(),
-          from.getChangesTasks(),
-          from.getSignalsSteps()};
+          from.getIsUnchecked()};
 }
 
 std::vector<NodeFault> read(capnp::List<wire::NodeFault>::Reader from) {
@@ -78,9 +74,8 @@ JobInfo read(wire::JobInfo::Reader from) {
   info.pid = from.getPid();
   info.manifest = read_manifest(from.getManifest());
   info.owner = text(from.getOwner());
-  info.has_outbox = from.getHasOutbox();
   info.batch_job = {static_cast<std::uint64_t>(from.getBatchJob())};
-  if (from.getBatchJob() < 0) {  // The program or the record is of a release before 0.4.
+  if (from.getBatchJob() < 0) {  // A release before 0.4 has stored the record.
     std::string variable = find_variable(info.environment, "TROUPE_JOB").value_or("");
     info.batch_job = {std::strtoull(variable.c_str(), nullptr, 10)};
   }
@@ -125,13 +120,13 @@ void write(wire::NodeInfo::Builder to, const NodeInfo& from) {
   write_amounts([&](unsigned n) { return to.initResources(n); }, from.resources);
   if (!from.objects_path.empty()) to.setObjectsPath(text(from.objects_path));
   to.setObjectsPort(from.objects_port);
-  to.setRunsJobs(from.runs_jobs);
+  to.setRunsJobs(true);
   to.setExpiresUnixMs(from.expires);
-  to.setSupportsUsers(from.supports_users);
+  to.setSupportsUsers(true);
   to.setPrice(from.price);
   to.setIsUnchecked(from.is_unchecked);
-  to.setChangesTasks(from.changes_tasks);
-  to.setSignalsSteps(from.signals_steps);
+  to.setChangesTasks(true);
+  to.setSignalsSteps(true);
   if (!from.users_objects_path.empty()) to.setUsersObjectsPath(text(from.users_objects_path));
   if (!from.isolation_problem.empty()) to.setIsolationProblem(text(from.isolation_problem));
   if (!from.gpu_distances.empty()) to.setGpuDistances({from.gpu_distances.data(), from.gpu_distances.size()});
@@ -149,7 +144,7 @@ void write(wire::JobInfo::Builder to, const JobInfo& from) {
   if (!from.owner.empty()) to.setOwner(text(from.owner));
   to.setHostId(text(from.host_id));
   to.setPid(from.pid);
-  to.setHasOutbox(from.has_outbox);
+  to.setHasOutbox(true);
   to.setBatchJob(static_cast<std::int64_t>(from.batch_job.value));
 }
 

@@ -57,8 +57,6 @@ void JobTable::placed(JobId id, const std::vector<PlacedOn>& nodes, bool backfil
   BatchJob& job = jobs_.at(id);
   begin_attempt(job, nodes, now);
   job.backfilled = backfilled;
-  job.takes_changes = std::ranges::all_of(nodes, &PlacedOn::changes_tasks);
-  job.signals_steps = std::ranges::all_of(nodes, &PlacedOn::signals_steps);
   send(job, 0);
 }
 
@@ -234,7 +232,7 @@ void JobTable::task_found(const TaskKey& task, const PlacedOn& node) {
   std::replace(attempt.nodes.begin() + attempt.tasks, attempt.nodes.end(), old_name, node.name);
   save(JobRecordKind::job, job.id);
   if (attempt.cause != AttemptCause::none) effects_.emplace_back(StopTask{node.id, task, job.grace});
-  if (job.takes_changes) effects_.emplace_back(LimitTask{node.id, task});  // It may have missed an update.
+  effects_.emplace_back(LimitTask{node.id, task});  // It may have missed an update.
 }
 
 void JobTable::task_undelivered(const TaskKey& task, Time now) {
@@ -260,9 +258,7 @@ void JobTable::conclude_if_over(BatchJob& job, Time ended, Time now) {
   attempt.ended = std::max(ended, attempt.started);
   job.ran += attempt.ended - attempt.started;
   job.places.clear();
-  job.runner = {};
   running_.erase(job.id);
-  followed_.erase(job.id);
   if (tails_.find(job.id) != nullptr) save(JobRecordKind::output, job.id);
   retry_or_finish(job, now);
 }

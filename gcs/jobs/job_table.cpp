@@ -36,8 +36,7 @@ JobTable::Group& JobTable::add(BatchJob job) {
     ++group.unfinished;
   }
   if (job.is_running()) {
-    if (job.runner) followed_.insert(job.id);
-    if (!job.runner) job.gang = gang_of_attempt(job.id, job.starts);
+    job.gang = gang_of_attempt(job.id, job.starts);
     running_.insert(job.id);
     ++group.admitted;
   }

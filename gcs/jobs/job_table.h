@@ -80,8 +80,6 @@ class JobTable {
   struct PlacedOn {
     NodeId id;
     std::string name;
-    bool changes_tasks = false;
-    bool signals_steps = false;
   };
 
   explicit JobTable(Options options) : options_(options) {}
@@ -142,7 +140,6 @@ class JobTable {
   const std::map<JobId, BatchJob>& jobs() const { return jobs_; }
   const std::set<JobId>& running() const { return running_; }
   const std::deque<JobId>& finished() const { return finished_; }
-  const std::set<JobId>& followed() const { return followed_; }  // The running jobs that have a `runner`.
   // The totals of releases before 0.4. UsageLedger has all later usage.
   const std::map<std::uint64_t, JobUsage>& undated_usage() const { return usage_; }
   const LogTails& tails() const { return tails_; }
@@ -188,7 +185,7 @@ class JobTable {
   bool is_cluster_ending_ = false;
   std::map<JobId, Group> submissions_;
   std::map<JobId, BatchJob> jobs_;
-  std::set<JobId> running_, followed_;
+  std::set<JobId> running_;
   std::deque<JobId> finished_;  // In the order in which they finished.
   std::uint64_t last_finish_order_ = 0;
   std::multimap<JobId, JobId> dependents_;  // From a job or array to the submissions that wait for it.

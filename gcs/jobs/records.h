@@ -82,11 +82,7 @@ struct BatchJob {
   std::vector<TaskPlace> places;
   std::uint16_t port = 0;
   bool backfilled = false;
-  bool takes_changes = false;  // Its supervisors accept signals and new time limits.
-  bool signals_steps = false;  // They also understand kSignalForSteps.
-  Time grace = 0;              // The grace period of an attempt that is being stopped.
-  ActorId runner;  // If it is set, this actor of release 0.2 runs the attempt instead of a node agent.
-  std::uint32_t runner_incarnation = 0;
+  Time grace = 0;  // The grace period of an attempt that is being stopped.
 
   GangId gang;  // The reservation that it holds or waits for. It is not stored.
 

@@ -128,8 +128,6 @@ void Job::start_launcher() {
     running_.erase(at);
     if (WIFEXITED(wait_status) && WEXITSTATUS(wait_status) == kNoRoomStatus && worker->unborn())
       no_room(std::move(worker));
-    else if (WIFEXITED(wait_status) && WEXITSTATUS(wait_status) == 2 && worker->unborn() && !executes_)
-      worker->could_not_start(too_old_program(*worker));
     else
       worker->exited(wait_status);
   };

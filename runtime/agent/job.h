@@ -30,7 +30,7 @@ struct JobDescription {
   std::string name, executable, directory;
   std::uint64_t fingerprint = 0;
   std::vector<std::string> arguments, environment;
-  ProgramManifest manifest;  // It has no files if the driver or the head is of an older release.
+  ProgramManifest manifest;  // It has no files if the nodes run the executable as it is installed there.
   std::int64_t started_unix_ms = 0;
   bool driver_exited = false;
   std::optional<JobOwner> owner;  // There is none for a job of the cluster token.
@@ -93,7 +93,6 @@ class Job {
   }
   std::string working_directory();
   std::vector<std::string> environment() const;
-  Error too_old_program(const WorkerProcess& worker) const;
 
   void start_launcher();
   kj::Promise<void> end_launcher();

@@ -181,13 +181,4 @@ Error Job::report_refusal(const std::string& node_name, const Error& why) {
   return refusal;
 }
 
-// Only a worker of release 0.1 exits with status 2 right after the fork: it cannot read its parameters.
-Error Job::too_old_program(const WorkerProcess& worker) const {
-  std::string node = "node " + hooks_.parameters(worker).node_name;
-  Error error =
-      check_compatible(PeerRole::program("the program"), Release::v0_1(), {node}, Release::current()).error();
-  error.message = fmt::format("cannot run {}: {}", description_.executable, error.message);
-  return error;
-}
-
 }  // namespace troupe

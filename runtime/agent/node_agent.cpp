@@ -221,9 +221,9 @@ kj::Promise<void> NodeAgent::enter(kj::Own<RpcConnection> connection) {
     watch_.left();  // what it was asked while it joined
     return true;
   };
-  auto checked = request.send().then([bootstrap](capnp::Response<wire::Head::JoinResults>&& result) mutable {
-    auto accepted = check_head_release(bootstrap, result.hasRelease(), {"this node"});
-    return accepted.then([result = kj::mv(result)]() mutable { return kj::mv(result); });
+  auto checked = request.send().then([](capnp::Response<wire::Head::JoinResults>&& result) {
+    require_compatible({"the head"}, result.getRelease(), {"this node"});
+    return kj::mv(result);
   });
   return checked.then(
       [this, over](capnp::Response<wire::Head::JoinResults>&& result) -> kj::Promise<void> {

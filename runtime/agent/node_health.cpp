@@ -121,9 +121,7 @@ kj::Promise<void> NodeHealth::report() {
       }
       if (is_checked && connection == head_().number) is_reported_unchecked_ = false;
     };
-    auto sent = request.send().ignoreResult().then(kj::cp(confirm), [confirm](kj::Exception&& failure) {
-      if (failure.getType() == kj::Exception::Type::UNIMPLEMENTED) confirm();
-    });
+    auto sent = request.send().ignoreResult().then(kj::mv(confirm), [](kj::Exception&&) {});
     return sent.exclusiveJoin(loop_.timer().afterDelay(10 * kj::SECONDS));
   }
   return kj::READY_NOW;

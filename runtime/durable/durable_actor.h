@@ -65,8 +65,7 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
   Result<State> save();
   void request_snapshot() { core_.request_snapshot(); }
   // Stops serving and takes a snapshot. It serves again after a failure, or if it is not ended soon.
-  // With `empties_outbox`, it first waits a few seconds for the replies to its calls, and fails without them.
-  void hand_over(bool empties_outbox, Done done);
+  void hand_over(Done done);
   void export_state(Exported done);  // See state_file.h.
   void serve();                      // Ends the pause of a trial or a hand-over.
   // Starts no more calls. A method that is waiting is abandoned, because what it waits for may be ending too.
@@ -202,7 +201,6 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
   Result<void> save_snapshot();
   void save_snapshot_then(const Done& done);
   void write_snapshot(const State& state);
-  void save_for_hand_over(const Done& finish, std::optional<std::int64_t> outbox_deadline);
   void snapshot_ended(const Result<void>& outcome);
 
   ActorCell* cell_;  // null: the incarnation has ended

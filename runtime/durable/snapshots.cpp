@@ -185,7 +185,7 @@ void DurableActor::settle_kept_messages(bool discards, Done done) {
   });
 }
 
-void DurableActor::hand_over(bool empties_outbox, Done done) {
+void DurableActor::hand_over(Done done) {
   is_handing_over_ = true;
   if (hold_timer_)
     std::exchange(hold_timer_, nullptr)->fail(Error(ErrorKind::cancelled, "it was asked again"));
@@ -201,24 +201,8 @@ void DurableActor::hand_over(bool empties_outbox, Done done) {
     done(outcome);
   };
   if (core_.is_stalled()) return finish(*core_.refusal(0));
-  save_for_hand_over(finish, empties_outbox ? std::optional(steady_ns() + kHoldNs / 2) : std::nullopt);
-}
-
-void DurableActor::save_for_hand_over(const Done& finish, std::optional<std::int64_t> outbox_deadline) {
-  constexpr std::int64_t kPollNs = 10'000'000;
-  when_idle([this, finish, outbox_deadline](const Result<void>& is_idle) {
+  when_idle([this, finish](const Result<void>& is_idle) {
     if (!is_idle) return finish(is_idle);
-    if (outbox_deadline && !outbox_.empty()) {
-      if (steady_ns() >= *outbox_deadline) {
-        return finish(Error(ErrorKind::mismatch,
-                            "other durable actors have not served its calls yet, and a build with a release "
-                            "before 0.4 would drop them; try again when those actors are running"));
-      }
-      auto retry = [self = shared_from_this(), finish, outbox_deadline](const EncodedCall&) {
-        if (!self->lane_.stopping()) self->save_for_hand_over(finish, outbox_deadline);
-      };
-      return lane_.set_deadline(*EncodedCall::make(lane_, retry), steady_ns() + kPollNs);
-    }
     save_snapshot_then(finish);
   });
 }

@@ -81,7 +81,7 @@ int choose_place(std::vector<Greeting>& greetings, Greeting& chooser) {
 }
 
 // Returns why these ranks cannot form a group.
-std::optional<Error> why_not(const std::vector<Greeting>& greetings, int size, bool on_gpus) {
+std::optional<Error> why_not(const std::vector<Greeting>& greetings, int size) {
   if (greetings.size() != static_cast<std::size_t>(size))
     return Error(ErrorKind::internal,
                  fmt::format("the address exchange returned the addresses of {} ranks, expected {}",
@@ -91,12 +91,6 @@ std::optional<Error> why_not(const std::vector<Greeting>& greetings, int size, b
   for (const Greeting& one : greetings) {
     if (!one.fault.empty())
       return Error(ErrorKind::unavailable, "rank " + std::to_string(rank) + " cannot connect: " + one.fault);
-    if (on_gpus && size > 1 && one.completion.empty())
-      return Error(
-          ErrorKind::mismatch,
-          fmt::format("rank {} was built with an earlier release of Troupe, whose GPU groups use another "
-                      "protocol; build all ranks with the same release",
-                      rank));
     auto [at, alone] = places.emplace(one.place, rank++);
     if (!alone && !at->first.empty())
       return Error(ErrorKind::invalid_argument,
@@ -148,7 +142,7 @@ Communicator::Outcome Communicator::connect_all(Item& item) {
     int position = choose_place(greetings, greetings[rank]);
     if (options_.picks_gpu && std::cmp_equal(rank, options_.rank)) device_index_ = position;
   }
-  if (auto wrong = why_not(greetings, options_.size, completion_ != nullptr)) return {*wrong, true};
+  if (auto wrong = why_not(greetings, options_.size)) return {*wrong, true};
   std::vector<std::string> mesh_addresses, path_addresses, completion_addresses;
   for (Greeting& one : greetings) {
     mesh_addresses.push_back(std::move(one.mesh));

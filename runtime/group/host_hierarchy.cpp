@@ -18,7 +18,7 @@ std::optional<HostHierarchy> HostHierarchy::of(const std::vector<std::string>& d
   HostHierarchy hierarchy;
   std::map<std::string, std::vector<int>> hosts;
   for (std::size_t i = 0; i < descriptions.size(); ++i) {
-    if (descriptions[i].empty()) return std::nullopt;  // That rank runs an older release.
+    if (descriptions[i].empty()) return std::nullopt;
     hierarchy.allows_floats_ &= descriptions[i].front() == '+';
     hosts[descriptions[i].substr(1)].push_back(static_cast<int>(i));
   }

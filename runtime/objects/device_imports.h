@@ -28,7 +28,6 @@ struct ExportRecord {
   DeviceDriver::Handle handle{};
   std::uint64_t size = 0;            // of the allocation
   std::uint64_t begin = 0, end = 0;  // what may be used of it
-  // Releases f7f83ad and ff7d47d end the record here.
   std::uint64_t has_event = 0;
   DeviceDriver::Handle event{};  // It completes when the tensor has been produced.
 };

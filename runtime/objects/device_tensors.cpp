@@ -64,9 +64,9 @@ ExportRecord read_record(ObjectHandle& object) {
   auto bytes = ObjectClient::get().open_now(object, kReadMs);
   if (!bytes) throw ThrowsError(bytes.error());
   ExportRecord record;
-  if (bytes->bytes.size() < offsetof(ExportRecord, has_event))
+  if (bytes->bytes.size() < sizeof(ExportRecord))
     throw DecodeError("an object is too short to be a GPU tensor");
-  std::memcpy(&record, bytes->bytes.data(), std::min(sizeof record, bytes->bytes.size()));
+  std::memcpy(&record, bytes->bytes.data(), sizeof record);
   if (record.mark != ExportRecord::kMark || record.driver[sizeof record.driver - 1] != 0 ||
       record.device[sizeof record.device - 1] != 0)
     throw DecodeError("an object is not a GPU tensor");

@@ -162,7 +162,7 @@ void ObjectState::reset() {
   free_pages_.clear();
   for (std::uint32_t page = kObjectProcesses; page-- > 1;) free_pages_.push_back(page);
   table_->open_page(kOwnPage);
-  self_ = core_->attach(kOwnPage, 0, true);
+  self_ = core_->attach(kOwnPage, 0);
 }
 
 void ObjectState::named(NodeId node, const std::string& name) {
@@ -271,12 +271,12 @@ StoreCore::Process ObjectState::attach(std::uint64_t connection,
   std::uint32_t page = free_pages_.back();
   free_pages_.pop_back();
   table_->open_page(page);
-  auto process = core_->attach(page, at->second.pid, params.getTakesOverflow());
+  auto process = core_->attach(page, at->second.pid);
   results.setNode(node().value);
   results.setCluster(core_->cluster());
   results.setProcess(process);
   results.setPins(page);
-  if (OverflowFile* overflow = table_->overflow(); overflow != nullptr && params.getTakesOverflow()) {
+  if (OverflowFile* overflow = table_->overflow(); overflow != nullptr) {
     if (at->second.stream != nullptr) at->second.stream->attach_to_next_write(overflow->descriptor());
     results.setOverflow(overflow->size());
   }

@@ -46,7 +46,7 @@ kj::Promise<void> SmallFetches::fetch_next(NodeId home) {
     write_ids(request.initIds(static_cast<unsigned>(ids.size())), ids);
     return request.send();
   });
-  // The puller retries, and reaches nodes of earlier releases.
+  // The puller retries.
   auto pass_all_on = [this, ids](kj::Exception&&) {
     for (const ObjectId& id : ids) pass_on(id);
   };

@@ -73,12 +73,11 @@ void StoreCore::never_born(const ObjectId& id, Actions& out) {
 
 // ---- processes ----
 
-StoreCore::Process StoreCore::attach(std::uint32_t page, std::int32_t pid, bool takes_overflow) {
+StoreCore::Process StoreCore::attach(std::uint32_t page, std::int32_t pid) {
   Process process = ++processes_made_;
   Attached& made = processes_[process];
   made.page = page;
   made.pid = pid;
-  made.takes_overflow = takes_overflow;
   return process;
 }
 
@@ -176,7 +175,6 @@ void StoreCore::created(Process process, const ObjectId& id, std::uint32_t slot,
   object.size = size;
   object.born = now;
   object.pid = who->second.pid;
-  object.may_overflow = who->second.takes_overflow;
   if (watched) {
     object.watcher = process;
     who->second.watches.insert(id);
@@ -255,12 +253,6 @@ void StoreCore::answer_getters(Object& object, Actions& out) {
   for (const Getter& getter : getters) {
     auto who = processes_.find(getter.process);
     if (who == processes_.end() || who->second.dead) continue;
-    if (is_overflow(object.offset) && !who->second.takes_overflow) {
-      Error why =
-          full(object.size, "it is kept in a file, which programs built before release 0.4 cannot read");
-      out.push_back(Failed{getter.process, getter.ticket, std::move(why)});
-      continue;
-    }
     table_.pin(object.slot, who->second.page);
     out.push_back(Found{getter.process, getter.ticket, object.slot, object.offset, object.size});
   }

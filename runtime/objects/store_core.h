@@ -145,7 +145,7 @@ class StoreCore {
   std::uint32_t cluster() const { return cluster_; }
 
   // ---- processes ----
-  Process attach(std::uint32_t page, std::int32_t pid, bool takes_overflow = false);
+  Process attach(std::uint32_t page, std::int32_t pid);
   void detach(Process process, Now now, Actions& out);  // it is dead: it reads nothing any more
   std::vector<Blank> lease(Process process, std::uint64_t size, std::uint32_t count);
   void create(Process process, Ticket ticket, std::uint64_t size, Now until, Now now, Actions& out);
@@ -240,9 +240,8 @@ class StoreCore {
     bool stopping = false;   // a pull that nobody waited for is being ended
     bool orphan = false;     // watched, and its creator is dead
     bool is_adopted = false;
-    bool is_lost = false;      // It remains only until its pull has ended.
-    bool may_overflow = true;  // False if its creator cannot map the file, so neither can its readers.
-    Process watcher = 0;       // who is told when it goes; 0: nobody
+    bool is_lost = false;  // It remains only until its pull has ended.
+    Process watcher = 0;   // who is told when it goes; 0: nobody
     std::uint32_t slot = 0;
     std::uint64_t offset = 0, extent = 0, size = 0, use = 0;
     std::vector<std::pair<Process, std::uint32_t>> holds;
@@ -258,7 +257,6 @@ class StoreCore {
     std::int32_t pid = 0;
     bool dead = false;
     bool asked = false;  // to give back
-    bool takes_overflow = false;
     std::set<std::uint32_t> blanks;
     std::unordered_map<ObjectId, std::uint32_t> holds;
     std::set<ObjectId> watches;
@@ -310,7 +308,6 @@ class StoreCore {
   void release(std::uint32_t slot, std::uint64_t offset, std::uint64_t extent);
   bool retry_retired();
   std::optional<Blank> take(std::uint64_t size);
-  bool may_overflow(const Waiter& waiter) const;
   std::optional<Blank> take_overflow(const Waiter& waiter, Now now);
   void answer_getters(Object& object, Actions& out);
   void fail_getters(Object& object, const Error& why, Actions& out);

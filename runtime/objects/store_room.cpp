@@ -35,7 +35,7 @@ void StoreCore::want_back(Object& object, Now until, Now now, Actions& out) {
 void StoreCore::enqueue(Waiter waiter, Now now, Actions& out) {
   if (waiter.size > limits_.capacity || Extents::rounded(waiter.size) > limits_.capacity) {
     if (auto blank = take_overflow(waiter, now)) return grant(waiter, *blank, out);
-    const char* why = may_overflow(waiter)
+    const char* why = limits_.overflow > 0
                           ? "it is larger than both the node's object memory and its free disk space"
                           : "it is larger than the node's object memory";
     return refuse(waiter, full(waiter.size, why), out);
@@ -93,18 +93,8 @@ void StoreCore::serve(Now now, Actions& out) {
   }
 }
 
-// Programs of releases before 0.4 cannot map the file.
-bool StoreCore::may_overflow(const Waiter& waiter) const {
-  auto takes_it = [this](Process process) { return processes_.at(process).takes_overflow; };
-  if (limits_.overflow == 0) return false;
-  if (waiter.want == Want::create) return takes_it(waiter.process);
-  const Object& object = objects_.at(waiter.id);
-  return object.may_overflow && std::all_of(object.holds.begin(), object.holds.end(),
-                                            [&](const auto& hold) { return takes_it(hold.first); });
-}
-
 std::optional<StoreCore::Blank> StoreCore::take_overflow(const Waiter& waiter, Now now) {
-  if (!may_overflow(waiter) || waiter.size > limits_.overflow || free_slots_.empty()) return std::nullopt;
+  if (limits_.overflow == 0 || waiter.size > limits_.overflow || free_slots_.empty()) return std::nullopt;
   std::uint64_t size = Extents::rounded(waiter.size);
   if (disk_ + size > limits_.disk || now - disk_failed_ < kDiskRetry) return std::nullopt;
   auto offset = overflow_.take(size);

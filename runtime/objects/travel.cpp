@@ -21,7 +21,7 @@ struct Block {
   std::uint64_t node, number, size, from_node, from_process, channel, count, offset;
   std::uint32_t cluster, slot;
   Kind kind;
-  std::uint32_t fingerprint;  // Releases before 0.4 write 0.
+  std::uint32_t fingerprint;
 };
 
 bool read_block(std::span<const std::byte> bytes, std::vector<Block>& out, std::size_t& size) {

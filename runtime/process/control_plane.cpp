@@ -30,12 +30,6 @@ struct Ignore final : kj::TaskSet::ErrorHandler {
   }
 };
 
-Error head_ignores_variables() {
-  return {
-      ErrorKind::mismatch,
-      "the head runs an older release, which cannot give variables to actors or functions; upgrade the head"};
-}
-
 }  // namespace
 
 class ControlPlane::Client final : public wire::JobClient::Server {
@@ -85,7 +79,7 @@ class ControlPlane::Client final : public wire::JobClient::Server {
   }
   kj::Promise<void> handOver(HandOverContext context) override {
     auto of = context.getParams().getOf();
-    return host().hand_over({of.getActor()}, of.getIncarnation(), context.getParams().getEmptiesOutbox());
+    return host().hand_over({of.getActor()}, of.getIncarnation());
   }
   kj::Promise<void> exportState(ExportStateContext context) override {
     auto of = context.getParams().getOf();
@@ -266,25 +260,19 @@ kj::Promise<void> ControlPlane::send_spawns(wire::Session::Client& session,
   auto call = session.spawnRequest();
   auto list = call.initActors(static_cast<unsigned>(part.size()));
   std::vector<std::pair<ActorId, std::string>> actors;
-  std::set<ActorId> with_variables;
   for (unsigned i = 0; i < list.size(); ++i) {
     write_spec(list[i], part[i]);
     actors.emplace_back(part[i].actor, part[i].class_name);
-    if (!part[i].variables.empty()) with_variables.insert(part[i].actor);
   }
-  return call.send().then(
-      [this, actors, with_variables](capnp::Response<wire::Session::SpawnResults> answer) {
-        auto spawned = answer.getSpawned();
-        for (unsigned i = 0; i < spawned.size() && i < actors.size(); ++i) {
-          if (spawned[i].hasFailure()) {
-            spawn_failed(actors[i].first, actors[i].second, read_failure(spawned[i].getFailure()));
-          } else if (!answer.getKnowsVariables() && with_variables.contains(actors[i].first)) {
-            unwanted_.add(actors[i].first);
-            spawn_failed(actors[i].first, actors[i].second, head_ignores_variables());
-          }
-        }
-        spawns_.answered();
-      });
+  return call.send().then([this, actors](capnp::Response<wire::Session::SpawnResults> answer) {
+    auto spawned = answer.getSpawned();
+    for (unsigned i = 0; i < spawned.size() && i < actors.size(); ++i) {
+      if (spawned[i].hasFailure()) {
+        spawn_failed(actors[i].first, actors[i].second, read_failure(spawned[i].getFailure()));
+      }
+    }
+    spawns_.answered();
+  });
 }
 
 void ControlPlane::spawn_failed(ActorId actor, const std::string& class_name, const Error& why) {
@@ -311,34 +299,18 @@ void ControlPlane::spawn_named(SpawnRequest request, std::function<void(ActorId)
       [this, shared, resumed, answered](wire::Session::Client& session) {
         auto call = session.spawnRequest();
         write_spec(call.initActors(1)[0], *shared);
-        return call.send().then([this, shared, resumed,
-                                 answered](capnp::Response<wire::Session::SpawnResults> response) {
-          auto spawned = response.getSpawned()[0];
-          if (!response.getKnowsVariables() && !shared->variables.empty()) {
-            unwanted_.add(shared->actor);
-            return answered(head_ignores_variables());
-          }
-          if (!response.getKnowsServices() && shared->partitioning.count > 0) {
-            unwanted_.add(shared->actor);
-            return answered(
-                Error(ErrorKind::mismatch,
-                      "the head runs an older release, which has no actors by key; upgrade the head"));
-          }
-          if (shared->follows_owner && hooks_.services != nullptr) {
-            bool is_older = !response.getKnowsServices();
-            if (!hooks_.services->has_older_head.exchange(is_older) && is_older)
-              log(Level::warning,
-                  "durable children stop when their parent restarts, because the head runs an older release");
-          }
-          if (shared->get_or_create && shared->detached && !spawned.hasFailure())
-            asked_for_[{spawned.getActor()}] = shared;
-          if (spawned.hasWarning()) log(Level::warning, spawned.getWarning().cStr());
-          if (spawned.getResumed()) resumed({spawned.getActor()});
-          if (spawned.hasFailure())
-            answered(read_failure(spawned.getFailure()));
-          else
-            answered(ActorId{spawned.getActor()});
-        });
+        return call.send().then(
+            [this, shared, resumed, answered](capnp::Response<wire::Session::SpawnResults> response) {
+              auto spawned = response.getSpawned()[0];
+              if (shared->get_or_create && shared->detached && !spawned.hasFailure())
+                asked_for_[{spawned.getActor()}] = shared;
+              if (spawned.hasWarning()) log(Level::warning, spawned.getWarning().cStr());
+              if (spawned.getResumed()) resumed({spawned.getActor()});
+              if (spawned.hasFailure())
+                answered(read_failure(spawned.getFailure()));
+              else
+                answered(ActorId{spawned.getActor()});
+            });
       },
       [this, shared, answered](const Error& why) {
         unwanted_.add(shared->actor);
@@ -426,7 +398,7 @@ void ControlPlane::nodes(Answer<std::vector<NodeSummary>> answer) {
                                node.getPid(),
                                read_resources(node.getTotal()),
                                read_resources(node.getFree()),
-                               node.getClosed() || (!node.getSetsClosed() && node.getReason() == "draining"),
+                               node.getClosed(),
                                node.getAddress().cStr()});
               }
               answer(std::move(out));

@@ -44,7 +44,6 @@ class ControlPlane {
     std::function<kj::Promise<kj::Own<OpenedLink>>(const Endpoint&, const LinkIdentity& self, Lane&)> connect;
     std::function<WorkerServant*()> host;  // It returns null in a process that hosts no actors.
     const std::vector<std::unique_ptr<Lane>>* lanes = nullptr;  // Without them, it reports no waits.
-    KnownServices* services = nullptr;
   };
 
   ControlPlane(Executor& loop, LinkIdentity self, Hooks hooks);

@@ -52,11 +52,8 @@ kj::Promise<void> DriverSession::open(kj::Own<RpcConnection> head) {
   head_ = kj::mv(head);
   std::uint64_t number = ++connection_;
   std::weak_ptr<int> alive = alive_;
-  auto checked = request.send().then([bootstrap](capnp::Response<wire::Head::OpenJobResults> answer) mutable {
-    auto accepted = check_head_release(bootstrap, answer.hasRelease(), PeerRole::program("this program"));
-    return accepted.then([answer = kj::mv(answer)]() mutable { return kj::mv(answer); });
-  });
-  return checked.then([this, alive, number](capnp::Response<wire::Head::OpenJobResults> answer) {
+  return request.send().then([this, alive, number](capnp::Response<wire::Head::OpenJobResults> answer) {
+    require_compatible({"the head"}, answer.getRelease(), PeerRole::program("this program"));
     if (alive.expired() || number != connection_) return;
     told_of_loss_ = false;
     hooks_.opened({answer.getJob()}, {answer.getProcess()});

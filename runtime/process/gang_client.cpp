@@ -49,20 +49,13 @@ void write(wire::Gang::Builder to, const GangRequest& from) {
 }  // namespace
 
 void GangClient::create(GangRequest request, const Answer<GangUpdate>& answer) {
-  auto send = [this, request = std::make_shared<GangRequest>(std::move(request)),
+  auto send = [request = std::make_shared<GangRequest>(std::move(request)),
                answer](wire::Session::Client& session) {
     auto call = session.gangCreateRequest();
     write(call.initGang(), *request);
-    return call.send().then(
-        [this, request, answer](capnp::Response<wire::Session::GangCreateResults> response) {
-          bool has_constraints = !request->topology.required.empty() || !request->excluded_nodes.empty();
-          if (!has_constraints || response.getState().getKnowsTopology())
-            return answer(read_gang_update(response.getState()));
-          remove(request->gang);
-          answer(Error(ErrorKind::mismatch,
-                       "the head runs an older release, which supports neither require_topology() nor "
-                       "exclude_node(); upgrade the head"));
-        });
+    return call.send().then([answer](capnp::Response<wire::Session::GangCreateResults> response) {
+      answer(read_gang_update(response.getState()));
+    });
   };
   session_.request(send, answer);
 }

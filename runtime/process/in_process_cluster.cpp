@@ -62,8 +62,6 @@ class InProcessCluster::Session final : public wire::Session::Server {
 
   kj::Promise<void> spawn(SpawnContext context) override {
     auto actors = context.getParams().getActors();
-    context.getResults().setKnowsVariables(true);  // The worker refuses them, and names the real cause.
-    context.getResults().setKnowsServices(true);
     auto results = context.getResults().initSpawned(actors.size());
     for (unsigned i = 0; i < actors.size(); ++i) {
       results[i].setActor(actors[i].getActor());

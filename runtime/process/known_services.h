@@ -39,8 +39,6 @@ class KnownServices {
     });
   }
 
-  std::atomic<bool> has_older_head = false;  // The last spawn of a durable child went to a head before 0.5.
-
  private:
   mutable std::mutex mutex_;
   std::map<std::string, FoundActor> by_name_;

@@ -81,7 +81,7 @@ Interfaces interfaces_for(bool wants_types) {
   return all;
 }
 
-std::string classes_for_other_build(std::uint32_t callers_protocol, bool wants_types) {
+std::string classes_for_other_build(bool wants_types) {
   Interfaces all = interfaces_for(wants_types);
   std::string classes = encode_interfaces(all);
   if (classes.size() > kMostClasses && !wants_types) {
@@ -94,9 +94,6 @@ std::string classes_for_other_build(std::uint32_t callers_protocol, bool wants_t
     }
     classes = encode_interfaces(all);
   }
-  // Release f7f83ad would ignore the list and call methods by its own numbers. Its hello equals that of
-  // ff7d47d, but only f7f83ad rejects a welcome of this size.
-  if (callers_protocol == 0) classes.resize(std::max<std::size_t>(classes.size(), kMaxHello));
   return classes;
 }
 
@@ -224,7 +221,7 @@ kj::Promise<void> serve_link(ControlLoop& loop, kj::Own<SocketStream> stream, co
       refuse(ErrorKind::unauthenticated, "the processes of different users cannot share memory");
     std::string classes;
     if (hello.getFingerprint() != self.fingerprint || hello.getWantsTypes())
-      classes = classes_for_other_build(hello.getRelease(), hello.getWantsTypes());
+      classes = classes_for_other_build(hello.getWantsTypes());
     auto inflated_size = static_cast<std::uint32_t>(hello.getWantsTypes() ? classes.size() : 0);
     if (inflated_size > 0) classes = deflated(classes);
     if (classes.size() > kMostClasses)

@@ -107,7 +107,6 @@ ControlPlane::Hooks Participant::hooks() {
   hooks.connect = outside_.connect;
   hooks.host = [this] { return host_; };
   hooks.lanes = &lanes_;
-  hooks.services = &services_;
   return hooks;
 }
 

@@ -75,7 +75,7 @@ struct NodeSummary {
 // The workers whose reservations other work should get.
 struct WantedWorkers {
   bool has_any = false;
-  std::vector<ActorId> actors;  // Heads before 0.4 list none.
+  std::vector<ActorId> actors;
 };
 
 // What the answer to a question is stored in; runs on the control thread.

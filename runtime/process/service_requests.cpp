@@ -38,10 +38,6 @@ void ControlPlane::continue_take_over(const std::shared_ptr<TakeOvers>& all) {
   auto answered = [this, all, actor, asked](capnp::Response<wire::Session::TakeOverResults> result) {
     // Calls made from now on go to the new incarnation.
     if (result.getOver() > 0) hooks_.incarnation_over(actor, result.getOver(), nullptr, false);
-    if (asked && result.getOver() > 0 && !result.getKnowsServices()) {
-      log(Level::warning,
-          fmt::format("{} keeps its previous options, because the head runs an older release", asked->name));
-    }
     if (asked && result.getKeepsOtherArguments()) {
       log(Level::warning,
           fmt::format(

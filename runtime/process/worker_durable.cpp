@@ -141,10 +141,8 @@ kj::Promise<Bytes> WorkerServant::ask_durable(ActorId actor, std::uint32_t incar
   return kj::mv(pair.promise);
 }
 
-kj::Promise<void> WorkerServant::hand_over(ActorId actor, std::uint32_t incarnation, bool empties_outbox) {
-  auto request = [empties_outbox](DurableActor& durable, const Reply& reply) {
-    durable.hand_over(empties_outbox, reply_when_done(reply));
-  };
+kj::Promise<void> WorkerServant::hand_over(ActorId actor, std::uint32_t incarnation) {
+  auto request = [](DurableActor& durable, const Reply& reply) { durable.hand_over(reply_when_done(reply)); };
   return ask_durable(actor, incarnation, request).ignoreResult();
 }
 

@@ -175,8 +175,7 @@ void WorkerServant::place(wire::Placement::Reader placement) {
     if (start_.variables.empty()) {
       report_failed(identity.id, identity.incarnation,
                     Error(ErrorKind::invalid_argument,
-                          "the option env needs a worker process on a node of release 0.5 or later, so it "
-                          "does not work with in_process() or on an older node"));
+                          "the option env needs a worker process, so it does not work with in_process()"));
       return;
     }
     set_own_variables(std::move(variables));

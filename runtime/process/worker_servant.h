@@ -38,7 +38,7 @@ class WorkerServant {
   // Ends the actor, as after a failure of its own.
   void fail(ActorId actor, const Error& why);
   // As in DurableActor. They fail with actor_died unless that incarnation runs here (worker_durable.cpp).
-  kj::Promise<void> hand_over(ActorId actor, std::uint32_t incarnation, bool empties_outbox);
+  kj::Promise<void> hand_over(ActorId actor, std::uint32_t incarnation);
   kj::Promise<Bytes> export_state(ActorId actor, std::uint32_t incarnation);
   kj::Promise<void> settle_kept_messages(ActorId actor, std::uint32_t incarnation, bool discards);
   bool runs_functions(ActorId actor) const;

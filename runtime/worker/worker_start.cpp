@@ -17,7 +17,6 @@ namespace troupe {
 namespace {
 
 constexpr std::string_view kVersion = "5";
-constexpr std::string_view kVersionOfF7f83ad = "3";
 
 void put(std::string& out, std::string_view field) {
   out += std::to_string(field.size());
@@ -82,9 +81,6 @@ std::string WorkerStart::encode() const {
 Result<void> WorkerStart::check_format(std::string_view text) {
   std::string_view format = Fields{text}.next();
   if (format == kVersion) return {};
-  if (format == kVersionOfF7f83ad)
-    return check_compatible({"the node"}, Release::v0_1(), PeerRole::program("this program"),
-                            Release::current());
   return Error(
       ErrorKind::mismatch,
       fmt::format("the node starts workers with parameter format '{}', but this program uses Troupe {} "

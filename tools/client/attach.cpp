@@ -26,18 +26,13 @@ constexpr auto kKeepAliveInterval = 1 * kj::SECONDS;
 constexpr auto kTerminateTimeout = 3 * kj::SECONDS;
 constexpr std::size_t kInputChunk = 65'536;
 
-struct Attachment {
-  wire::AttachedProcess::Client process{nullptr};
-  bool is_resumable = true;  // A node of an older release keeps no sessions.
-};
-
-Attachment attach(HeadClient& client, const AttachRequest& wanted, bool has_terminal, bool resumes) {
+wire::AttachedProcess::Client attach(HeadClient& client, const AttachRequest& wanted, bool has_terminal,
+                                     bool resumes) {
   auto request = jobs::jobs_admin(client).execInJobRequest();
   request.setJob(wanted.job);
   request.setRank(wanted.rank);
   std::vector<std::string> command = wanted.command;
   if (command.empty()) command.emplace_back(environment_value("SHELL", "sh"));
-  if (resumes) command = {"false"};  // A node of an older release would run it.
   auto exec = request.initRequest();
   auto words = exec.initCommand(static_cast<unsigned>(command.size()));
   for (unsigned i = 0; i < words.size(); ++i) words.set(i, data_of(command[i]));
@@ -48,14 +43,9 @@ Attachment attach(HeadClient& client, const AttachRequest& wanted, bool has_term
   exec.setTerm(environment_value("TERM", "dumb"));
   exec.setSession(wanted.session);
   exec.setResumes(resumes);
-  Attachment attachment{jobs::call_jobs_admin(client, request).getProcess()};
-  try {
-    client.wait(attachment.process.keepAliveRequest().send());
-  } catch (const HeadFailed& failure) {
-    if (!failure.is_unimplemented || resumes) throw;
-    attachment.is_resumable = false;
-  }
-  return attachment;
+  wire::AttachedProcess::Client process = client.wait(request.send()).getProcess();
+  client.wait(process.keepAliveRequest().send());
+  return process;
 }
 
 // What the next connection of a session must know.
@@ -191,21 +181,20 @@ std::string new_session_id() { return checked(Token::random()).hex(); }
 
 int run_attached(jobs::JobSession& session, const AttachRequest& request, const Interruption& interruption) {
   bool has_terminal = request.terminal || (request.command.empty() && ::isatty(STDIN_FILENO) != 0);
-  Attachment attachment = attach(session.client(), request, has_terminal, false);
+  wire::AttachedProcess::Client process = attach(session.client(), request, has_terminal, false);
   for (StreamPositions positions;;) {
     try {
-      StreamRelay relay(session.client().loop(), attachment.process, positions);
+      StreamRelay relay(session.client().loop(), process, positions);
       if (std::optional<int> status = relay.run(has_terminal, interruption)) return *status;
-      if (!request.stops_job) terminate_command(session.client(), attachment.process);
+      if (!request.stops_job) terminate_command(session.client(), process);
       return interruption.status().value_or(EXIT_FAILURE);
     } catch (const kj::Exception& failure) {
-      if (!connection_lost(failure) || !attachment.is_resumable)
-        throw lost_session(request, error_of(failure).message);
+      if (!connection_lost(failure)) throw lost_session(request, error_of(failure).message);
     }
-    attachment = {};
+    process = nullptr;
     fmt::print(stderr, "troupe: the connection to job {} was interrupted\n", request.job);
     try {
-      attachment =
+      process =
           session.retry([&](HeadClient& client) { return attach(client, request, has_terminal, true); });
     } catch (const ThrowsError& failure) {
       if (std::optional<int> status = interruption.status()) return *status;

@@ -15,12 +15,7 @@ constexpr std::int64_t kRecentSeconds = 600;  // How long a removed node is stil
 
 FleetAnswer query_fleet(HeadClient& client) {
   auto request = client.admin().castAs<wire::FleetAdmin>().fleetRequest();
-  try {
-    auto answer = client.wait(request.send());
-    return FleetAnswer(kj::heap(kj::mv(answer)));
-  } catch (const HeadFailed&) {
-    return {};  // The head is of an earlier release.
-  }
+  return FleetAnswer(kj::heap(client.wait(request.send())));
 }
 
 bool is_on_its_way(wire::InstanceView::Reader instance) {

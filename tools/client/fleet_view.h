@@ -12,7 +12,6 @@ namespace troupe::tools {
 // It has no node types if the cluster has no autoscaler. It owns the response that it reads from.
 class FleetAnswer : public wire::FleetView::Reader {
  public:
-  FleetAnswer() = default;
   explicit FleetAnswer(kj::Own<capnp::Response<wire::FleetAdmin::FleetResults>> answer)
       : wire::FleetView::Reader(answer->getFleet()), answer_(kj::mv(answer)) {}
 

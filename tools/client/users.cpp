@@ -8,11 +8,7 @@ void record_action(const std::optional<std::string>& head, const std::string& ac
   auto request = users_admin(client).recordActionRequest();
   request.setAction(action);
   request.setTarget(target);
-  try {
-    client.wait(request.send());
-  } catch (const HeadFailed& failure) {
-    if (!failure.is_unimplemented) throw;
-  }
+  client.wait(request.send());
 }
 
 }  // namespace troupe::tools

@@ -13,18 +13,6 @@ inline wire::UsersAdmin::Client users_admin(HeadClient& client) {
   return client.admin().castAs<wire::UsersAdmin>();
 }
 
-// Throws HeadFailed, which explains it if the head is too old to have users.
-template <class Request>
-auto call_users_admin(HeadClient& client, Request request) {
-  try {
-    return client.wait(request.send());
-  } catch (const HeadFailed& failure) {
-    if (failure.is_unimplemented)
-      throw HeadFailed(Error(ErrorKind::mismatch, "the head runs a release without users; upgrade it first"));
-    throw;
-  }
-}
-
 // Adds to the audit log an action that the head cannot see, because it is a call to an actor. Throws
 // HeadFailed.
 void record_action(const std::optional<std::string>& head, const std::string& action,

@@ -31,9 +31,7 @@ json to_json(capnp::List<wire::Amount>::Reader list) {
   return out;
 }
 
-unsigned actors_of_node(wire::NodeView::Reader node) {
-  return node.getHostedActors() < 0 ? node.getActors() : static_cast<unsigned>(node.getHostedActors());
-}
+unsigned actors_of_node(wire::NodeView::Reader node) { return static_cast<unsigned>(node.getHostedActors()); }
 
 json queue_bounds(wire::Queue::Reader queue) {
   json limit = to_json(queue.getLimit());

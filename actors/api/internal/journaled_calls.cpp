@@ -98,8 +98,7 @@ ActorId spawn_journaled(SpawnRequest request, const std::function<ActorId(SpawnR
   }
   try {
     ActorId child = spawn(std::move(request));
-    // With an older head, the child ends with this incarnation, so a replay must spawn it again.
-    if (!Process::get().known_services().has_older_head) parent.record_spawn(child.value);
+    parent.record_spawn(child.value);
     return child;
   } catch (const Failure& failure) {
     // The head is ending this incarnation, so the next one must run the call.

@@ -168,7 +168,7 @@ void WorkerPool::take_turns() {
   Process::get().should_give_way({}, false, std::move(answer));
 }
 
-// One member leaves at a time, and an idle one first. Heads before 0.4 do not say which members are wanted.
+// One member leaves at a time, and an idle one first.
 void WorkerPool::give_way(const std::vector<ActorId>& wanted) {
   std::unordered_set<ActorId> ids(wanted.begin(), wanted.end());
   PoolWorker* chosen = nullptr;

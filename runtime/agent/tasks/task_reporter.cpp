@@ -151,10 +151,8 @@ void TaskReporter::flush() {
     if (connection.expired()) return kj::READY_NOW;
     return send(std::move(report));
   };
-  auto delay_retry = [this, connection](kj::Exception&& failure) -> kj::Promise<void> {
+  auto delay_retry = [this, connection](kj::Exception&&) -> kj::Promise<void> {
     if (connection.expired()) return kj::READY_NOW;
-    // The head is of a release that has no batch jobs.
-    if (failure.getType() == kj::Exception::Type::UNIMPLEMENTED) disconnect();
     return loop_.timer().afterDelay(kReportRetryDelay);
   };
   auto send_next = [this, connection] {

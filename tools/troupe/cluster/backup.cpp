@@ -53,12 +53,7 @@ std::string describe_archive(const gcs::ArchiveSummary& archive) {
 }
 
 wire::BackupSource::Client begin_backup(HeadClient& client) {
-  try {
-    return client.wait(client.admin().castAs<wire::BackupAdmin>().backupRequest().send()).getSource();
-  } catch (const HeadFailed& failure) {
-    if (failure.is_unimplemented) throw Failed("the head runs a release without backups; upgrade it first");
-    throw;
-  }
+  return client.wait(client.admin().castAs<wire::BackupAdmin>().backupRequest().send()).getSource();
 }
 
 void refuse_plaintext(const ClusterLocation& cluster) {

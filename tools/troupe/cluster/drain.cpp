@@ -32,17 +32,10 @@ std::optional<unsigned> actors_on(HeadClient& client, const std::string& name) {
   return std::nullopt;
 }
 
-// Returns nothing if the head is of a release before 0.4.
-std::optional<capnp::Response<wire::Admin::VacateResults>> ask_to_vacate(HeadClient& client,
-                                                                         const std::string& name) {
+capnp::Response<wire::Admin::VacateResults> ask_to_vacate(HeadClient& client, const std::string& name) {
   auto request = client.admin().vacateRequest();
   request.setNode(name);
-  try {
-    return client.wait(request.send());
-  } catch (const HeadFailed& failure) {
-    if (failure.is_unimplemented) return std::nullopt;
-    throw;
-  }
+  return client.wait(request.send());
 }
 
 // Returns what remains on the node, or nothing. The wait ends when no object has moved for a while.
@@ -55,8 +48,7 @@ std::optional<std::string> move_objects(HeadClient& client, const std::string& n
   for (std::uint64_t before = 0; actors_on(client, node);
        std::this_thread::sleep_for(std::chrono::milliseconds(100))) {
     auto reply = ask_to_vacate(client, node);
-    if (!reply) return "a head before release 0.4 cannot move its objects";
-    Vacancy vacancy{reply->getLeft(), reply->getHeld()};
+    Vacancy vacancy{reply.getLeft(), reply.getHeld()};
     auto now = Clock::now();
     if (vacancy.left == 0 && vacancy.held == 0) break;
     if (vacancy.left == 0 && now - begin >= kReleaseTime)
@@ -82,17 +74,17 @@ void wait_for_journals(HeadClient& client, const std::string& node) {
   auto progress = std::chrono::steady_clock::now();
   for (std::uint64_t before = 0;; std::this_thread::sleep_for(std::chrono::milliseconds(100))) {
     auto reply = ask_to_vacate(client, node);
-    if (!reply || reply->getJournals() == 0) return;
-    std::string journals = count_of(reply->getJournals(), "durable actor", "durable actors");
+    if (reply.getJournals() == 0) return;
+    std::string journals = count_of(reply.getJournals(), "durable actor", "durable actors");
     auto now = std::chrono::steady_clock::now();
-    if (before == 0 && !reply->getIsStuck())
+    if (before == 0 && !reply.getIsStuck())
       std::fprintf(stderr, "moving the journals of %s from %s\n", journals.c_str(), node.c_str());
-    if (std::exchange(before, reply->getJournals()) != reply->getJournals()) progress = now;
-    if (!reply->getIsStuck() && now - progress < kStall) continue;
-    throw Failed(fmt::format(
-        "node {0} still has the only copy of the state of {1}{2}{3}. Such actors do not run "
-        "until their journals have moved, or until `troupe drain {0} --undo`",
-        node, journals, reply->hasJournalProblem() ? "; " : "", reply->getJournalProblem().cStr()));
+    if (std::exchange(before, reply.getJournals()) != reply.getJournals()) progress = now;
+    if (!reply.getIsStuck() && now - progress < kStall) continue;
+    throw Failed(
+        fmt::format("node {0} still has the only copy of the state of {1}{2}{3}. Such actors do not run "
+                    "until their journals have moved, or until `troupe drain {0} --undo`",
+                    node, journals, reply.hasJournalProblem() ? "; " : "", reply.getJournalProblem().cStr()));
   }
 }
 

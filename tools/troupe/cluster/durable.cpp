@@ -27,12 +27,7 @@ template <class Request>
 auto send_for_actor(HeadClient& client, Request request, const std::string& actor,
                     kj::Duration timeout = HeadClient::kTimeout) {
   request.setTarget(actor);
-  try {
-    return client.wait(request.send(), timeout);
-  } catch (const HeadFailed& failure) {
-    if (failure.is_unimplemented) throw Failed("the head has an older release, which lacks this command");
-    throw;
-  }
+  return client.wait(request.send(), timeout);
 }
 
 std::string describe_journal(wire::ActorView::Reader actor) {

@@ -101,7 +101,7 @@ std::map<std::string, std::string> accounts_of_users(const std::optional<std::st
   HeadClient client(head);
   if (client.wait(client.admin().statusRequest().send()).getCluster().getUsers() == 0) return {};
   std::map<std::string, std::string> accounts;
-  auto answer = call_users_admin(client, users_admin(client).listUsersRequest());
+  auto answer = client.wait(users_admin(client).listUsersRequest().send());
   for (auto entry : answer.getUsers()) {
     gcs::User user = gcs::read(entry);
     if (!user.is_revoked && user.role != gcs::Role::viewer && !user.account.empty())

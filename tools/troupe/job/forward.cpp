@@ -34,7 +34,7 @@ auto request_connection(HeadClient& client, std::uint64_t job, const ForwardOpti
   request.setJob(job);
   request.setRank(options.rank);
   request.getRequest().setPort(options.port);
-  request.getRequest().initCommand(1).set(0, data_of("false"));  // A node of an older release runs it.
+  request.getRequest().initCommand(1).set(0, data_of("false"));  // The node ignores the command.
   return request;
 }
 
@@ -130,13 +130,11 @@ class PortForwarder final : private kj::TaskSet::ErrorHandler {
 // Returns the name of the node. Throws if the caller may not connect to the job.
 std::string check_forwarding(HeadClient& client, std::uint64_t id, const ForwardOptions& options) {
   auto request = request_connection(client, id, options);
-  wire::AttachedProcess::Client remote = jobs::call_jobs_admin(client, request).getProcess();
+  wire::AttachedProcess::Client remote = client.wait(request.send()).getProcess();
   std::string node = jobs::get_batch_job(client, id).history.back().nodes.at(options.rank);
   try {
     client.wait(remote.keepAliveRequest().send());
   } catch (const HeadFailed& failure) {
-    if (failure.is_unimplemented)
-      throw Failed(fmt::format("node {} runs a release without port forwarding; upgrade it first", node));
     if (failure.kind() != ErrorKind::not_found) throw;
     fmt::print(stderr, "warning: {} yet\n", failure.what());
   }

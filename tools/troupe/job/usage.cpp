@@ -50,13 +50,13 @@ UsageTotals query_usage(const UsageOptions& options) {
   UsageTotals totals;
   if (options.period.since.empty() && options.period.until.empty()) {
     auto request = jobs::jobs_admin(client).jobUsageRequest();
-    add_to_totals(totals, jobs::call_jobs_admin(client, request).getUsage(), options.by);
+    add_to_totals(totals, client.wait(request.send()).getUsage(), options.by);
     return totals;
   }
   auto request = jobs::jobs_admin(client).usageReportRequest();
   request.setSinceUnixMs(period.since);
   request.setUntilUnixMs(period.until);
-  auto report = jobs::call_jobs_admin(client, request);
+  auto report = client.wait(request.send());
   add_to_totals(totals, report.getUsage(), options.by);
   constexpr std::int64_t kDayMs = 86'400'000;
   auto splits_day = [&](std::int64_t time) {

@@ -21,7 +21,6 @@ struct Options {
 
 std::string bytes(std::uint64_t n) { return n == 0 ? "0" : text::format_size(static_cast<double>(n)); }
 
-// Nodes of releases before 0.4 report none.
 nlohmann::json users_of(HeadClient& head, StoreClient& store) {
   auto read = [](capnp::Response<wire::OtherStore::UsersResults>&& reply) {
     constexpr std::array kRoles{"pins", "runs_task", "awaits_admission", "awaits_arguments", "awaits_room"};

@@ -17,13 +17,7 @@ int print_stacks(const StackOptions& options) {
   HeadClient client(options.head);
   auto request = observer(client).stacksRequest();
   request.setTarget(options.target);
-  try {
-    fmt::print("{}", client.wait(request.send()).getText().cStr());
-  } catch (const HeadFailed& failure) {
-    if (failure.is_unimplemented)
-      throw Failed("the head runs an older release, which cannot show stacks; upgrade the head");
-    throw;
-  }
+  fmt::print("{}", client.wait(request.send()).getText().cStr());
   return kOk;
 }
 

@@ -59,17 +59,6 @@ void send(HeadClient& client, const gcs::QueueTree& tree) {
   client.wait(request.send());
 }
 
-void check_head_supports(wire::Admin::QueuesResults::Reader current, const gcs::QueueTree& tree) {
-  if (current.getQueues()[0].hasNodes()) return;
-  for (const gcs::Queue& queue : tree.queues) {
-    if (queue.nodes || queue.limits_users() || queue.reclaims_all)
-      throw_failure(ErrorKind::invalid_argument,
-                    fmt::format("queue {}: the head would ignore nodes, labels, user_limit and reclaim, "
-                                "because it runs an earlier release; upgrade the head first",
-                                queue.name));
-  }
-}
-
 std::vector<std::string> find_removed_queues(wire::Admin::QueuesResults::Reader current,
                                              const gcs::QueueTree& tree) {
   std::vector<std::string> removed;
@@ -107,7 +96,6 @@ void warn_about_remaining_gangs(wire::Admin::QueuesResults::Reader current, cons
 void replace_queues(const QueueOptions& options, const gcs::QueueTree& tree) {
   HeadClient client(options.head);
   auto before = client.wait(client.admin().queuesRequest().send());
-  check_head_supports(before, tree);
   send(client, tree);
   auto current = client.wait(client.admin().queuesRequest().send());
   for (const std::string& queue : find_removed_queues(before, tree)) {

@@ -131,11 +131,7 @@ void check_accepts_work(const std::string& node) {
 }
 
 void set_movable(const Handle<Controller>& all, const std::string& node, bool is_movable) {
-  try {
-    all.call<&Controller::set_movable>(node, is_movable).get();
-  } catch (const Failure& failure) {
-    if (failure.kind() != ErrorKind::mismatch) throw;  // The controller of an older release moves no gateway.
-  }
+  all.call<&Controller::set_movable>(node, is_movable).get();
 }
 
 void wait_for_gateway(const Handle<Controller>& all, const std::string& node, bool is_new) {

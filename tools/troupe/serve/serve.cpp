@@ -156,7 +156,7 @@ std::set<std::string> check_gateways(HeadClient& client, ControllerView& view) {
 // Each user has a controller, and this command asks only its own.
 void mention_other_users(HeadClient& client) {
   if (client.wait(client.admin().statusRequest().send()).getCluster().getUsers() == 0) return;
-  auto self = call_users_admin(client, users_admin(client).whoAmIRequest());
+  auto self = client.wait(users_admin(client).whoAmIRequest().send());
   if (self.getUser().getRole() != wire::Role::ADMINISTRATOR) return;
   gcs::Query query;
   query.words = serve::kControllerName;

@@ -82,9 +82,8 @@ SlurmCluster read_slurm_cluster(HeadClient& client) {
     }
     std::set<std::string> usable;
     for (auto name : view.getNodes()) usable.insert(name.cStr());
-    // The queues of release 0.4 use all nodes.
     for (const SlurmNode& node : cluster.nodes)
-      if (!view.hasNodes() || usable.contains(node.name)) partition.nodes.push_back(node);
+      if (usable.contains(node.name)) partition.nodes.push_back(node);
     cluster.partitions.push_back(std::move(partition));
   }
   return cluster;

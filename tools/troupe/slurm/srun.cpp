@@ -139,7 +139,6 @@ class RunningStep {
   std::optional<Clock::time_point> stop_time_, kill_time_;
 };
 
-// A job that an earlier release has started has no such file.
 void restore_allocation_variables(const std::string& directory) {
   Result<std::string> entries = read_file(directory + slurm::kAllocationFile);
   for (const std::string& entry : text::split(entries ? *entries : "", '\0')) {

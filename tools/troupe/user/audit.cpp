@@ -34,7 +34,7 @@ int show_audit_log(const AuditOptions& options) {
   auto request = users_admin(client).auditLogRequest();
   request.setUser(options.user);
   request.setLimit(options.limit);
-  auto answer = call_users_admin(client, kj::mv(request));
+  auto answer = client.wait(request.send());
   Table table({"TIME", "USER", "ACTION", "TARGET", "DETAIL"});
   for (auto line : answer.getEntries()) {
     if (options.json)

@@ -72,7 +72,7 @@ void print_token(const std::string& name, capnp::Text::Reader token) {
 
 // Only the spelling is compared, because the head's machine may not know the nodes' accounts.
 void warn_about_shared_account(HeadClient& client, const std::string& name) {
-  auto answer = call_users_admin(client, users_admin(client).listUsersRequest());
+  auto answer = client.wait(users_admin(client).listUsersRequest().send());
   std::map<std::string, std::string> accounts;
   for (auto entry : answer.getUsers()) {
     gcs::User user = gcs::read(entry);
@@ -92,7 +92,7 @@ int create_user(const UserOptions& options) {
   HeadClient client(options.head);
   auto request = users_admin(client).addUserRequest();
   gcs::write(request.initUser(), {options.name, gcs::read(role_named(options.role)), options.account});
-  print_token(options.name, call_users_admin(client, kj::mv(request)).getToken());
+  print_token(options.name, client.wait(request.send()).getToken());
   warn_about_shared_account(client, options.name);
   auto status = client.wait(client.admin().statusRequest().send());
   for (auto problem : status.getCluster().getIsolationProblems())
@@ -102,7 +102,7 @@ int create_user(const UserOptions& options) {
 
 int list_users(const UserOptions& options) {
   HeadClient client(options.head);
-  auto answer = call_users_admin(client, users_admin(client).listUsersRequest());
+  auto answer = client.wait(users_admin(client).listUsersRequest().send());
   Table table({"USER", "ROLE", "ACCOUNT", "TOKEN", "SHARES"});
   for (auto entry : answer.getUsers()) {
     gcs::User user = gcs::read(entry);
@@ -117,7 +117,7 @@ int list_users(const UserOptions& options) {
 
 int show_own_user(const UserOptions& options) {
   HeadClient client(options.head);
-  auto answer = call_users_admin(client, users_admin(client).whoAmIRequest());
+  auto answer = client.wait(users_admin(client).whoAmIRequest().send());
   gcs::User user = gcs::read(answer.getUser());
   if (options.json)
     fmt::print("{}\n", user_as_json(user));
@@ -143,7 +143,7 @@ int update_user(const UserOptions& options) {
   request.setChangesRole(!options.role.empty());
   request.setRole(role_named(options.role));
   request.setAccount(options.account);
-  gcs::User user = gcs::read(call_users_admin(client, kj::mv(request)).getUser());
+  gcs::User user = gcs::read(client.wait(request.send()).getUser());
   fmt::print("{} has the role {} and the account {}\n", user.name, gcs::to_string(user.role), user.account);
   if (!options.account.empty()) warn_about_shared_account(client, options.name);
   if (!options.role.empty() && user.role == gcs::Role::viewer) warn_about_jobs_of_viewer(client, user.name);
@@ -156,7 +156,7 @@ int rotate_token(const UserOptions& options) {
   request.setName(options.name);
   std::int64_t grace_ms = options.grace ? options.grace->count() : 0;
   request.setGraceMs(grace_ms);
-  print_token(options.name, call_users_admin(client, kj::mv(request)).getToken());
+  print_token(options.name, client.wait(request.send()).getToken());
   if (grace_ms > 0)
     fmt::print(
         stderr,
@@ -169,7 +169,7 @@ int revoke_user(const UserOptions& options) {
   HeadClient client(options.head);
   auto request = users_admin(client).revokeUserRequest();
   request.setName(options.name);
-  auto answer = call_users_admin(client, kj::mv(request));
+  auto answer = client.wait(request.send());
   fmt::print("revoked {} and stopped {}\n", options.name, count_of(answer.getJobs().size(), "job", "jobs"));
   return kOk;
 }
@@ -188,7 +188,7 @@ int change_share(const UserOptions& options, bool removes) {
   share.setUser(options.name);
   share.setJob(job.value);
   share.setAllowsCalls(options.allows_calls);
-  auto answer = call_users_admin(client, kj::mv(request));
+  auto answer = client.wait(request.send());
   fmt::print("{} {} with {}{}\n", removes ? "stopped sharing" : "shared",
              job ? "job " + to_string(job) : "all your jobs", options.name,
              options.allows_calls ? ", including calls to the actors" : "");

@@ -61,18 +61,27 @@ TEST(Manifest, TheCLibraryAndTheGpuDriverBelongToTheHost) {
   EXPECT_FALSE(is_system_library("/usr/local/lib/libmy.so"));
 }
 
+TEST(Release, PeersFromRelease05OnAreAccepted) {
+  for (const char* version : {"0.5.0", "0.5.3", "0.10.0", "1.0.0"}) {
+    EXPECT_TRUE(check_compatible({"this node"}, {version, 3, 2}, {"the head"}, Release::current()))
+        << version;
+    EXPECT_TRUE(check_compatible({"this node"}, Release::current(), {"the head"}, {version, 3, 2}))
+        << version;
+  }
+}
+
 TEST(Release, IncompatibleReleasesAreNamedWithTheRemedy) {
-  EXPECT_TRUE(
-      check_compatible(PeerRole::program("this program"), Release::v0_2(), {"the head"}, Release::current()));
-  auto old =
-      check_compatible(PeerRole::program("this program"), Release::v0_1(), {"the head"}, Release::current());
-  ASSERT_FALSE(old);
-  EXPECT_THAT(old.error().message,
-              testing::ContainsRegex("Troupe 0.1 .protocol 1.*protocol 3.*rebuild this program"));
-  auto newer = check_compatible({"this node"}, {"9.0.0", 9, 8}, {"the head"}, Release::current());
-  ASSERT_FALSE(newer);
-  EXPECT_THAT(newer.error().message,
-              HasSubstr("restart the head with a release that has protocol 8 or later"));
+  auto refusal = [](const Release& program, const Release& head) {
+    auto result = check_compatible(PeerRole::program("this program"), program, {"the head"}, head);
+    return !result && result.error().kind == ErrorKind::mismatch ? result.error().message : "";
+  };
+  const Release current{"0.6.0", 3, 3};
+  EXPECT_EQ(refusal({"0.4.0", 3, 2}, current),
+            "this program uses Troupe 0.4.0 and the head uses Troupe 0.6.0, which cannot work together; "
+            "rebuild this program with Troupe 0.6.0");
+  EXPECT_THAT(refusal(current, {"0.3.0", 3, 2}), HasSubstr("restart the head with Troupe 0.6.0"));
+  EXPECT_THAT(refusal({}, current), HasSubstr("this program uses Troupe 0.2 or earlier"));
+  EXPECT_THAT(refusal({"9.0.0", 9, 8}, current), HasSubstr("restart the head with Troupe 9.0.0"));
 }
 
 }  // namespace

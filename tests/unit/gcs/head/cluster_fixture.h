@@ -165,6 +165,7 @@ class ClusterTest : public ::testing::Test {
     info.setName(name.c_str());
     info.setHostId("host-" + name);
     info.setPid(pid);
+    write_current_release(info.initRelease());
     auto amounts = info.initResources(1);
     amounts[0].setName("cpu");
     amounts[0].setUnits(static_cast<std::int64_t>(cpu * 10'000));

@@ -93,15 +93,8 @@ class JobCluster {
 
   void add_node(const std::string& name, double cpus, double gpus = 0, Time lifetime = 0) {
     NodeInfo& info = agents[name].info;
-    info = {name,
-            name,
-            1,
-            "10.0.0.1",
-            spec_of(cpus, gpus).resources,
-            "",
-            0,
-            true,
-            lifetime == 0 ? 0 : now + lifetime};
+    info = {
+        name, name, 1, "10.0.0.1", spec_of(cpus, gpus).resources, "", 0, lifetime == 0 ? 0 : now + lifetime};
     join(name);
   }
 

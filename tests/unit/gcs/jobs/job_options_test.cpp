@@ -89,20 +89,6 @@ TEST(JobOptions, AJobWhoseResultTheHeadHasLostIsHeld) {
   EXPECT_EQ(cluster.job(id).state, JobState::running);
 }
 
-TEST(JobSteps, AnAttemptSignalsThemOnlyIfTheAgentThatStartedItCould) {
-  JobCluster cluster;
-  cluster.add_node("a", 2);
-  JobId before = cluster.submit(spec_of(1));
-  cluster.kill_agent("a");
-  cluster.agents["a"].info.signals_steps = true;
-  cluster.join("a");
-  JobId after = cluster.submit(spec_of(1));
-  cluster.restart_head();
-  EXPECT_TRUE(cluster.job(before).is_running());
-  EXPECT_FALSE(cluster.job(before).signals_steps);
-  EXPECT_TRUE(cluster.job(after).signals_steps);
-}
-
 TEST(JobSteps, ASessionBelongsOnlyToTheAttemptThatItStates) {
   EXPECT_TRUE(slurm::is_step_of_attempt(slurm::step_session_id("ab", "1"), 1));
   EXPECT_FALSE(slurm::is_step_of_attempt(slurm::step_session_id("ab", "1"), 2));

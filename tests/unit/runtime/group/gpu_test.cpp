@@ -369,19 +369,6 @@ TEST_F(GpuGroup, ARelayForwardsTheTensorThatItReceives) {
   });
 }
 
-TEST_F(GpuGroup, ARankOfAnEarlierReleaseIsRejected) {
-  Meeting meeting(2);
-  CommunicatorOptions options{.size = 2, .token = test_token(), .device = Device::cuda(0)};
-  Communicator group(options, meeting.exchange(0));
-  Work connected = group.connect();
-  Writer greeting;
-  encode(greeting, std::pair(std::string("address"), std::pair(std::string(), std::string("GPU 1"))));
-  EXPECT_TRUE(meeting.exchange(1)->all_gather(
-      {reinterpret_cast<const char*>(greeting.bytes().data()), greeting.size()},
-      deadline_after(std::chrono::seconds(60))));
-  expect_failure(connected, ErrorKind::mismatch, "rank 1 was built with an earlier release");
-}
-
 // The copy that unpacks the result is queued behind the kernel.
 TEST_F(GpuGroup, NothingWritesToATensorAfterItsOperationHasFailed) {
   run_on_gpus(1, [](Communicator& group) {

@@ -52,7 +52,7 @@ class Model {
       case 0:
         if (processes_.size() < 4) {
           std::uint32_t page = ++pages_;
-          processes_[core_.attach(page, 1, pick(8) != 0)] = {page, {}, {}, {}};
+          processes_[core_.attach(page, 1)] = {page, {}, {}, {}};
         }
         break;
       case 1:
