@@ -45,18 +45,9 @@ std::string beside_job_file(const fs::path& file, const std::string& path) {
 }
 
 void check_job_keys(const Section& all) {
-  // Without this, a misspelling of the alias would suggest the unrelated key "hold".
-  for (const auto& pair : all.all().pairs) {
-    const std::string& key = pair.first.text;
-    if (key != "folder" && key.starts_with('f') && !settings::suggestion(key, {"folder"}).empty())
-      all.fail(fmt::format("unknown key {} in the file; did you mean workdir?", key), pair.first);
-  }
-  std::vector<const char*> keys = {"command"}, old_keys;
-  for (const JobOption& option : job_options()) {
-    keys.push_back(option.key);
-    if (option.old_key != nullptr) old_keys.push_back(option.old_key);
-  }
-  all.expect(keys, old_keys);
+  std::vector<const char*> keys = {"command"};
+  for (const JobOption& option : job_options()) keys.push_back(option.key);
+  all.expect(keys);
 }
 
 // Reads a key into the member of its type.
@@ -100,7 +91,7 @@ JobRequest read_request(const Section& all, const fs::path& path) {
   request.command = read_command(all);
   request.name = path.stem().string();
   for (const JobOption& option : job_options()) {
-    const char* key = option.old_key != nullptr ? all.key(option.key, option.old_key) : option.key;
+    const char* key = option.key;
     if (all.has(key) && option.read != nullptr)
       option.read(all, key, request);
     else if (all.has(key))
@@ -110,11 +101,6 @@ JobRequest read_request(const Section& all, const fs::path& path) {
   // These paths are relative to the file's directory.
   request.workdir = beside_job_file(path, request.workdir.empty() ? "." : request.workdir);
   if (all.has("pip")) request.requirements = beside_job_file(path, request.requirements);
-  if (all.has("time") && !all.has("time_limit"))
-    fmt::print(stderr,
-               "note: {}: time is an estimate and does not stop the job; to set a limit, use time_limit or "
-               "--time-limit\n",
-               all.file());
   for (const char* key : kNumberKeys)
     if (all.has(key)) request.explicit_numbers.emplace_back(key);
   return request;

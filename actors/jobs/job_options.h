@@ -24,9 +24,8 @@ struct JobOption {
                              std::vector<std::string> JobRequest::*>;
   enum class Scope : std::uint8_t { allocation, batch };  // `troupe job shell` has only the former.
 
-  const char* flags = "";  // Older names follow the current one.
+  const char* flags = "";  // Separated by commas.
   const char* key = "";
-  const char* old_key = nullptr;
   Field field = {};
   Scope scope = Scope::allocation;
 
@@ -43,7 +42,7 @@ struct JobOption {
   // It reads the key if the file has another form than the flag, such as a mapping.
   void (*read)(const settings::Section& file, const char* key, JobRequest& to) = nullptr;
 
-  std::string flag() const;  // Returns the current long name.
+  std::string flag() const;  // Returns the first long name.
 };
 
 std::span<const JobOption> job_options();

@@ -101,7 +101,6 @@ int main(int argc, char** argv) {
   for (int i = 1; i < argc; ++i) {
     std::string arg = argv[i], value = i + 1 < argc ? argv[i + 1] : "";
     if (arg == "--help") return usage("");
-    if (arg == "--most") arg = "--max-ranks";  // the option's earlier name
     if (arg == "--kill" || arg == "--kill-node" || arg == "--verify") {
       (arg == "--kill" ? settings.kill : arg == "--verify" ? settings.verify : settings.kill_node) = true;
       continue;

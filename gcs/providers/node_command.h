@@ -14,6 +14,7 @@ std::vector<std::string> node_arguments(const std::string& name, const NodeType&
 
 // Returns the grace period in seconds between the provider's termination signal and the kill.
 int notice_of(const NodeType& type);
-std::string agent_grace_period(const NodeType& type);  // For --notice. It leaves the agent time to exit.
+std::string agent_grace_period(
+    const NodeType& type);  // For --grace-period. It leaves the agent time to exit.
 
 }  // namespace troupe::gcs

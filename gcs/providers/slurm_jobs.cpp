@@ -60,7 +60,7 @@ std::string batch_script(const SlurmNode& node, const NodeType& type) {
   script += fmt::format("[ -z \"$left\" ] || lifetime=$((left > {0} ? left - {0} : 1))\n", notice_of(type));
   script += "exec " + quoted(node.executable);
   for (const std::string& word : node_arguments(node.name, type)) script += " " + quoted(word);
-  script += " --host " + quoted(node.host) + " --notice " + agent_grace_period(type);
+  script += " --host " + quoted(node.host) + " --grace-period " + agent_grace_period(type);
   return script + " ${lifetime:+--lifetime ${lifetime}s}\n";
 }
 

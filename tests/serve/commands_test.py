@@ -93,7 +93,7 @@ class Push(unittest.TestCase):
         (directory / "model/weights").symlink_to("../stored")
         for job, end in (("7", ""), ("8", "/")):
             with mock.patch.dict(os.environ, TROUPE_JOB=job):
-                troupe("model", "push", "linked", str(directory / "model") + end, "--fact", "data=digits")
+                troupe("model", "push", "linked", str(directory / "model") + end, "--metadata", "data=digits")
         (directory / "stored").write_text("new")
         troupe("model", "pull", "linked", str(directory / "out"))
         self.assertEqual([(directory / name).read_text() for name in ("stored", "out/weights")], ["new", "old"])

@@ -86,7 +86,7 @@ class Files(ClusterCase):
     def test_an_uploaded_job_needs_nothing_on_its_node(self) -> None:
         self.add_node("far", 1, self.directory / "far")
         Path("data/letter").write_text("e")
-        troupe("job", "submit", "--ship", "--wait", "--", "grep", "e", "data/letter")
+        troupe("job", "submit", "--upload-workdir", "--wait", "--", "grep", "e", "data/letter")
 
     def test_a_program_may_change_its_directory_before_it_joins(self) -> None:
         for node, disk, directory in (("far", self.directory / "far", str(self.directory)), ("near", self.disk, "data")):

@@ -36,15 +36,14 @@ gcs::Time milliseconds(const Section& section, const char* key, gcs::Time otherw
 }
 
 template <class... Keys>
-void expect_type(const Section& section, std::initializer_list<const char*> aliases, Keys... of_provider) {
+void expect_type(const Section& section, Keys... of_provider) {
   section.expect({"provider", "cpus", "gpus", "memory", "resources", "labels", "cost", "price", "min", "max",
-                  "startup_timeout", "options", of_provider...},
-                 aliases);
+                  "startup_timeout", "options", of_provider...});
 }
 
 void read_notice(const Section& section, gcs::NodeType& type) {
   constexpr double kLongest = 65'535;  // The limit of sbatch, in seconds.
-  const char* key = section.key("grace_period", "notice");
+  const char* key = "grace_period";
   if (!section.has(key)) return;
   double seconds = section.seconds(key);
   if (seconds < 1 || seconds > kLongest) reject(section, key, "from 1s to 65535s");
@@ -52,7 +51,7 @@ void read_notice(const Section& section, gcs::NodeType& type) {
 }
 
 void read_slurm(const Section& section, gcs::NodeType& type) {
-  expect_type(section, {"engine", "least", "most", "join", "notice"}, "grace_period", "partition", "time");
+  expect_type(section, "grace_period", "partition", "time");
   read_notice(section, type);
   if (section.has("partition")) type.settings["partition"] = section.text("partition");
   if (!section.has("time")) return;
@@ -83,8 +82,7 @@ void apply_slurm_options(const Section& section, gcs::NodeType& type) {
 }
 
 void read_pod(const Section& section, gcs::NodeType& type) {
-  expect_type(section, {"engine", "least", "most", "join", "notice"}, "grace_period", "image", "metadata",
-              "pod", "container");
+  expect_type(section, "grace_period", "image", "metadata", "pod", "container");
   read_notice(section, type);
   if (!section.has("image"))
     section.fail("image is required: the container image with the troupe command, as in \"image: troupe:1\"");
@@ -130,21 +128,19 @@ Resources read_resources(const Section& section) {
 gcs::NodeType read_type(const std::string& name, const Section& section) {
   gcs::NodeType type;
   type.name = name;
-  type.engine = section.choice(section.key("provider", "engine"), {"local", "slurm", "kubernetes"});
+  type.engine = section.choice("provider", {"local", "slurm", "kubernetes"});
   if (type.engine == "slurm")
     read_slurm(section, type);
   else if (type.engine == "kubernetes")
     read_pod(section, type);
   else
-    expect_type(section, {"engine", "least", "most", "join"});
+    expect_type(section);
   type.resources = read_resources(section);
-  const char* max_key = section.key("max", "most");
-  if (!section.has(max_key)) section.fail("max is required: the maximum number of nodes, as in \"max: 10\"");
-  type.max = static_cast<std::uint32_t>(section.integer(max_key, 0, 0, kMaxNodes));
-  type.min = static_cast<std::uint32_t>(section.integer(section.key("min", "least"), 0, 0, type.max));
-  const char* timeout_key = section.key("startup_timeout", "join");
-  type.join = milliseconds(section, timeout_key, type.join);
-  if (type.join == 0) reject(section, timeout_key, "a duration > 0, such as 2m");
+  if (!section.has("max")) section.fail("max is required: the maximum number of nodes, as in \"max: 10\"");
+  type.max = static_cast<std::uint32_t>(section.integer("max", 0, 0, kMaxNodes));
+  type.min = static_cast<std::uint32_t>(section.integer("min", 0, 0, type.max));
+  type.join = milliseconds(section, "startup_timeout", type.join);
+  if (type.join == 0) reject(section, "startup_timeout", "a duration > 0, such as 2m");
   constexpr double kGpu = 20;  // The cost of one GPU, in CPUs.
   type.cost = section.number("cost", type.resources.amount("cpu") + kGpu * type.resources.amount("gpu"));
   if (!(section.number("price", 0) >= 0)) reject(section, "price", "an hourly price >= 0");
@@ -160,9 +156,9 @@ gcs::NodeType read_type(const std::string& name, const Section& section) {
 FleetFile read_fleet(const std::string& path) {
   settings::YamlNode tree = settings::read_yaml_file(path);
   Section all(tree, path, "the file");
-  all.expect({"idle_timeout", "types", "kubernetes"}, {"idle"});
+  all.expect({"idle_timeout", "types", "kubernetes"});
   FleetFile file;
-  file.rules.idle = milliseconds(all, all.key("idle_timeout", "idle"), file.rules.idle);
+  file.rules.idle = milliseconds(all, "idle_timeout", file.rules.idle);
   file.rules.young = std::min(file.rules.young, file.rules.idle);
   if (all.has("types")) (void)all.section("types", "types");  // It must be a map with unique names.
   for (const auto& [name, settings] : all.node("types").pairs) {

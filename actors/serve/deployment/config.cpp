@@ -242,7 +242,9 @@ void read_group(const Section& all, DeploymentConfig& out) {
 // An application is the directory of its deployment file, unless the file names a model of the registry.
 void read_model(const Section& all, DeploymentConfig& out) {
   out.model = all.text("model");
-  out.deployment.file = all.text(all.key("file", "application"));
+  if (all.has("file") && all.has("application"))
+    all.fail("set either file or application", all.node("application"));
+  out.deployment.file = all.text(all.has("application") ? "application" : "file");
   if (all.has("application") && application_modules(out.deployment.file).empty())
     all.fail(fmt::format("application must have the form module:attribute, got \"{}\"", out.deployment.file),
              all.node("application"));

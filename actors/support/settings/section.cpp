@@ -125,21 +125,13 @@ void Section::fail(const std::string& message, const YamlNode& at) const {
                       file_ + (line != 0 ? ":" + std::to_string(line) : std::string()) + ": " + message));
 }
 
-void Section::expect(const std::vector<const char*>& known, const std::vector<const char*>& aliases) const {
+void Section::expect(const std::vector<const char*>& known) const {
   for (const auto& [key, value] : node_.pairs) {
     if (std::find(known.begin(), known.end(), key.text) != known.end()) continue;
-    if (std::find(aliases.begin(), aliases.end(), key.text) != aliases.end()) continue;
     std::string hint = suggestion(key.text, {known.begin(), known.end()});
     if (hint.empty()) hint = "; the valid keys are " + joined(known);
     fail(fmt::format("unknown key {} in {}{}", key.text, where_, hint), key);
   }
-}
-
-const char* Section::key(const char* name, const char* alias) const {
-  if (!has(alias)) return name;
-  if (has(name))
-    fail(fmt::format("{0} sets both {1} and its alias {2}; keep only {1}", where_, name, alias), node(alias));
-  return alias;
 }
 
 const YamlNode& Section::node(const std::string& key) const {

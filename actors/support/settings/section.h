@@ -33,10 +33,7 @@ class Section {
 
   [[noreturn]] void fail(const std::string& message) const { fail(message, node_); }
   [[noreturn]] void fail(const std::string& message, const YamlNode& at) const;
-  // Throws if the map has a key that is in neither list. Messages mention only the `known` keys.
-  void expect(const std::vector<const char*>& known, const std::vector<const char*>& aliases = {}) const;
-  // Returns `alias` if the map uses that older spelling, and `name` otherwise. Throws if it has both.
-  const char* key(const char* name, const char* alias) const;
+  void expect(const std::vector<const char*>& known) const;  // Throws if the map has another key.
 
   bool has(const char* key) const;
   const YamlNode& node(const std::string& key) const;  // Returns a null node if the key is absent.

@@ -108,7 +108,8 @@ std::string secret_manifest(const Cluster& cluster) {
 
 std::string pod_manifest(const Cluster& cluster, const std::string& node, const NodeType& type) {
   std::vector<std::string> words = node_arguments(node, type);
-  words.insert(words.end(), {"--head", cluster.head, "--host", "auto", "--notice", agent_grace_period(type)});
+  words.insert(words.end(),
+               {"--head", cluster.head, "--host", "auto", "--grace-period", agent_grace_period(type)});
   words.insert(words.end(), type.options.begin(), type.options.end());
   json token = {{"name", "TROUPE_TOKEN"}};
   token["valueFrom"]["secretKeyRef"] = {{"name", cluster.secret()}, {"key", "token"}};

@@ -73,7 +73,7 @@ TEST(Death, OfAnAgentTakesItsWorkers) {
 }
 
 TEST(Death, OfTheHeadForLongTakesEverything) {
-  Cast cast({"--head-patience", "1"});
+  Cast cast({"--head-timeout", "1"});
   ::kill(cast.head.pid, SIGKILL);
   EXPECT_TRUE(eventually([&] {
     std::string text = cast.scene.describe_processes();

@@ -138,13 +138,6 @@ Option* App::get_option(const std::string& name) { return &options_.emplace_back
 
 bool App::has_option(const std::string& name) const { return native_->get_option_no_throw(name) != nullptr; }
 
-std::vector<std::string> App::option_names() const {
-  std::vector<std::string> names;
-  for (const CLI::Option* option : native_->get_options())
-    for (const std::string& name : option->get_lnames()) names.push_back("--" + name);
-  return names;
-}
-
 App& App::add_subcommand(const std::string& name, const std::string& description) {
   std::unique_ptr<App> subcommand(new App(native_->add_subcommand(name, description), this));
   return *subcommands_.emplace_back(std::move(subcommand));

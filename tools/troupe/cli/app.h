@@ -73,8 +73,6 @@ class App {
   Option* add_flag(const std::string& names, bool& to, const std::string& help);
   Option* get_option(const std::string& name);
   bool has_option(const std::string& name) const;
-  // Returns the long names with their dashes, including hidden and old ones.
-  std::vector<std::string> option_names() const;
 
   App& add_subcommand(const std::string& name, const std::string& description);
   App& get_subcommand(const std::string& name);

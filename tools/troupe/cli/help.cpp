@@ -13,16 +13,12 @@ namespace {
 
 constexpr std::size_t kLineWidth = 80;
 constexpr std::size_t kDescriptionColumn = 30;
-// These names still work, but only docs/reference/aliases.md lists them.
-constexpr std::string_view kOldNames[] = {"fact", "folder", "head-patience", "notice", "ship", "time"};
 
 bool is_internal(const CLI::Option& option) { return option.get_group().empty(); }
 
 std::vector<std::string> long_names(const CLI::Option& option) {
   std::vector<std::string> names;
-  for (const std::string& name : option.get_lnames()) {
-    if (std::ranges::find(kOldNames, name) == std::end(kOldNames)) names.push_back("--" + name);
-  }
+  for (const std::string& name : option.get_lnames()) names.push_back("--" + name);
   return names;
 }
 

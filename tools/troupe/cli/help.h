@@ -29,7 +29,7 @@ void set_heading(App& subcommand, const std::string& heading);
 std::string command_path(const App& app);
 // Returns all subcommands except aliases, whether or not they are on the command line.
 std::vector<const App*> subcommands_of(const App& app);
-// Returns the long options with their dashes, except for internal options and old names.
+// Returns the long options with their dashes, except for internal options.
 std::vector<std::string> documented_options(const App& app);
 
 }  // namespace troupe::tools

@@ -18,17 +18,7 @@ std::string unknown_option_hint(const App& app, const std::string& name) {
   if (app.get_name() == "submit" && jobs::is_sbatch_option(name))
     return "; put this option of sbatch into an #SBATCH line of the script, or see `troupe job submit "
            "--help`";
-  // If the closest name is an undocumented alias, the closest documented one is unrelated.
-  std::string hint = similar_option(app, name);
-  return hint == settings::suggestion(name, app.option_names()) ? hint : "";
-}
-
-// The parser does not record which of an option's names was used.
-bool has_time_spelling(std::size_t command_size) {
-  const ProgramArguments& arguments = program_arguments();
-  for (int i = 1; i < arguments.count - static_cast<int>(command_size); ++i)
-    if (without_value(arguments.values[i]) == "--time") return true;
-  return false;
+  return similar_option(app, name);
 }
 
 // Adds the flag for the member of its type.
@@ -93,9 +83,6 @@ jobs::JobRequest parsed_request(const App& app, const RequestOptions& options) {
         settings::describe_missing_time_unit(option.flag(), app.results(option.flag()).back());
     if (!problem.empty()) throw UsageError(problem);
   }
-  if (request.estimate && !request.time_limit && has_time_spelling(request.command.size()))
-    std::fputs("note: --time is an estimate and does not stop the job; to set a limit, use --time-limit\n",
-               stderr);
   return request;
 }
 

@@ -383,14 +383,14 @@ Run add_node(App& app) {
   add_value(app, options->state,
             {"--state", "DIR", "directory for logs and sockets", "a new directory in $TROUPE_HOME/nodes"});
   add_duration(app, options->head_patience,
-               {"--head-timeout,--head-patience", "DURATION",
+               {"--head-timeout", "DURATION",
                 "time without a head and without running jobs after which the node exits; with 0, it exits "
                 "as soon as it loses the head",
                 "10min"},
                {.max = 1'000'000'000s, .plain_number_unit = 1s});
   add_duration(
       app, options->notice,
-      {"--grace-period,--notice", "DURATION",
+      {"--grace-period", "DURATION",
        "time for actors to save their state and exit when the node receives SIGTERM or SIGINT", "0s"});
   add_duration(
       app, options->lifetime,

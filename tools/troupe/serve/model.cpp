@@ -215,7 +215,7 @@ Run add_push(App& app) {
   auto options = std::make_shared<ModelOptions>();
   app.add_option("NAME", options->model, "name of the model")->required();
   app.add_option("PATH", options->path, "model file, or directory with all of the model's files")->required();
-  add_repeated(app, options->facts, {"--metadata,--fact", "KEY=VALUE", "metadata to store with the version"});
+  add_repeated(app, options->facts, {"--metadata", "KEY=VALUE", "metadata to store with the version"});
   add_repeated(app, options->labels, {"--label", "LABEL", "label for the new version, such as stable"});
   app.add_flag("--json", options->json, "print JSON");
   set_help(app, {.examples = {"troupe model push digits model.onnx --metadata accuracy=0.98"}});

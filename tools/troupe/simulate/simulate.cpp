@@ -140,10 +140,9 @@ Run add_simulate(App& app) {
       add_value(app, options->policies, {"--policy", "POLICY...", "scheduling policies to compare", "fair"}),
       names)
       ->expected(1, static_cast<int>(names.size()));
-  add_duration(
-      app, options->grace_period,
-      {"--grace-period,--notice", "DURATION", "time for which a preempted job keeps its resources", "0s"},
-      {.max = std::chrono::seconds(1'000'000'000), .plain_number_unit = std::chrono::seconds(1)});
+  add_duration(app, options->grace_period,
+               {"--grace-period", "DURATION", "time for which a preempted job keeps its resources", "0s"},
+               {.max = std::chrono::seconds(1'000'000'000), .plain_number_unit = std::chrono::seconds(1)});
   add_duration(app, options->topology_wait,
                {"--topology-wait", "DURATION",
                 "time for which a job that is next in line waits for the fewest racks", "0s"},

@@ -221,7 +221,7 @@ Run add_sweep_best(App& app) {
   add_value(app, options->model,
             {"--push", "MODEL", "model that receives the best trial's files as a new version", "none"});
   add_repeated(app, options->facts,
-               {"--metadata,--fact", "KEY=VALUE", "metadata to store with the version that --push creates"})
+               {"--metadata", "KEY=VALUE", "metadata to store with the version that --push creates"})
       ->needs("--push");
   app.add_flag("--allow-shared", options->allows_shared,
                "name the best trial although trials have read each other's files");

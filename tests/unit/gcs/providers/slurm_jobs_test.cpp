@@ -116,9 +116,10 @@ TEST(SlurmJobs, ATypeBecomesOptionsAndAScript) {
     EXPECT_THAT(command, Contains(word));
   std::string script = batch_script(node, type);
   EXPECT_THAT(script, testing::StartsWith("#!/bin/sh\nexport TROUPE_HOME='/home/a'\n"));
-  EXPECT_THAT(script,
-              HasSubstr("\nexec '/opt/it'\\''s here/troupe' 'node' '--name' 'small-1' "
-                        "'--cpus' '4' '--gpus' '2' '--memory' '3000000000' --host 'auto' --notice 50s"));
+  EXPECT_THAT(
+      script,
+      HasSubstr("\nexec '/opt/it'\\''s here/troupe' 'node' '--name' 'small-1' "
+                "'--cpus' '4' '--gpus' '2' '--memory' '3000000000' --host 'auto' --grace-period 50s"));
 }
 
 }  // namespace

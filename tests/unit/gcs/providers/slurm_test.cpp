@@ -115,7 +115,7 @@ TEST_F(SlurmProviderTest, AFinishedJobHidesNoReplacementAndIsForgotten) {
 TEST_F(SlurmProviderTest, ANodeAdvertisesItsRemainingTimeLessTheGracePeriod) {
   NodeType type;
   install("squeue", "echo UNLIMITED");
-  EXPECT_THAT(node_command_line(type), testing::EndsWith("--notice 50s\n"));
+  EXPECT_THAT(node_command_line(type), testing::EndsWith("--grace-period 50s\n"));
   type.lifetime = 1'740'000;
   install("squeue", "exit 1");
   EXPECT_THAT(node_command_line(type), testing::EndsWith("--lifetime 1740s\n"));

@@ -54,7 +54,7 @@ class Workloads:
 
     def _submit(self, gpus: int, *arguments: str) -> str:
         resources = ["--nodes", str(self._nodes), "--gpus", str(gpus), "--cpus", str(max(gpus, 1))]
-        return self._cluster.run("job", "submit", "--wait", "--time", "5min", *resources, *arguments)
+        return self._cluster.run("job", "submit", "--wait", "--estimate", "5min", *resources, *arguments)
 
     def job(self) -> str:
         output = self._submit(self._per_node, "--", self._cluster.troupe, "gpu-check", "--actors", "--job")
