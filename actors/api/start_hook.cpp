@@ -2,7 +2,7 @@
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/invocation.h"
 #include "runtime/lane/lane.h"
-#include "troupe/detail/feature_table.h"
+#include "troupe/detail/table_of.h"
 
 namespace troupe::detail {
 

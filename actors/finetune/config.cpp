@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "actors/finetune/pipeline_keys.h"
 #include "actors/support/checked.h"
 #include "actors/train/policy/schedule.h"
 
@@ -26,6 +27,13 @@ class ProblemFinder {
   }
   void fraction(const char* key, double value) {
     check(value >= 0 && value < 1, key, fmt::format("must be >= 0 and < 1, got {}", value));
+  }
+  void up_to(const char* key, double value, double max) {
+    check(value >= 0 && value <= max, key, fmt::format("must be from 0 to {}, got {}", max, value));
+  }
+  void location(const char* key, const std::string& value) {
+    check(value.starts_with("s3://") || value.find("://") == std::string::npos, key,
+          fmt::format("must be a path or s3://BUCKET/PREFIX, got \"{}\"", value));
   }
 
   std::optional<ConfigProblem> first;
@@ -61,6 +69,50 @@ void check_layout(const Config& config, ProblemFinder& finder) {
                            parts, config.batch_size));
 }
 
+void check_elasticity_and_sharding(const Config& config, ProblemFinder& finder) {
+  const ParallelConfig& parallel = config.parallel;
+  bool is_plain = !parallel.is_automatic && !parallel.layout.divides_model();
+  const char* only_plain = "cannot be combined with auto, tensor, pipeline, context or expert";
+  if (parallel.hybrid_sharding) {
+    finder.check(is_plain, "parallel.hybrid_sharding", only_plain);
+    finder.check(parallel.zero > 0, "parallel.hybrid_sharding", "requires zero from 1 to 3, got 0");
+  }
+  if (parallel.max_ranks == 0) return;
+  const char* key = "parallel.max_ranks";
+  finder.check(is_plain, key, only_plain);
+  finder.check(config.topology.required.empty(), key, "cannot be combined with require_topology");
+  finder.check(parallel.max_ranks >= parallel.ranks, key,
+               fmt::format("must be at least ranks ({}), got {}", parallel.ranks, parallel.max_ranks));
+  std::uint32_t rows = config.batch_size / std::max(config.gradient_accumulation, 1U);
+  finder.check(parallel.max_ranks <= rows, key,
+               fmt::format("must be at most batch_size / gradient_accumulation ({}), got {}", rows,
+                           parallel.max_ranks));
+}
+
+bool uses_sgd(const OptimizerConfig& optimizer) { return optimizer.name == train::Settings::Optimizer::sgd; }
+
+void check_optimizer(const Config& config, ProblemFinder& finder) {
+  const OptimizerConfig& optimizer = config.optimizer;
+  finder.at_least("optimizer.lr", peak_learning_rate(config), 0);
+  finder.at_least("optimizer.weight_decay", optimizer.weight_decay, 0);
+  finder.at_least("optimizer.max_grad_norm", optimizer.max_grad_norm, 0);
+  finder.fraction("optimizer.beta1", optimizer.beta1);
+  finder.fraction("optimizer.beta2", optimizer.beta2);
+  finder.positive("optimizer.epsilon", optimizer.epsilon);
+  const OptimizerConfig usual;
+  bool has_usual_adamw =
+      optimizer.beta1 == usual.beta1 && optimizer.beta2 == usual.beta2 && optimizer.epsilon == usual.epsilon;
+  finder.check(!uses_sgd(optimizer) || has_usual_adamw, "optimizer.name",
+               "must be adamw for beta1, beta2 and epsilon, got sgd");
+  finder.up_to("optimizer.momentum", optimizer.momentum, 1);
+  finder.up_to("optimizer.warmup_ratio", optimizer.warmup_ratio, 1);
+  finder.check(optimizer.warmup_ratio == 0 || optimizer.warmup_steps == 0, "optimizer.warmup_ratio",
+               "cannot be combined with warmup_steps");
+  finder.up_to("optimizer.min_lr", optimizer.min_lr, peak_learning_rate(config));
+  finder.check(optimizer.min_lr == 0 || optimizer.schedule != train::Schedule::constant, "optimizer.min_lr",
+               "requires the schedule linear or cosine, got constant");
+}
+
 template <class Enum>
 const char* name_in(Enum value, std::initializer_list<const char*> names) {
   return names.begin()[static_cast<std::size_t>(value)];
@@ -82,22 +134,76 @@ Json describe_data(const DataConfig& data) {
   if (!data.chat_template.empty()) out["chat_template"] = data.chat_template;
   if (!data.validation_files.empty()) out["validation_files"] = data.validation_files;
   if (data.validation_fraction) out["validation_fraction"] = *data.validation_fraction;
+  if (data.pipeline) out.merge_patch(data.pipeline->written);
   return out;
+}
+
+Json describe_optimizer(const Config& config) {
+  const OptimizerConfig& optimizer = config.optimizer;
+  Json out = {{"lr", peak_learning_rate(config)},
+              {"weight_decay", optimizer.weight_decay},
+              {"warmup_steps", optimizer.warmup_steps},
+              {"schedule", name_in(optimizer.schedule, {"constant", "linear", "cosine"})},
+              {"beta1", optimizer.beta1},
+              {"beta2", optimizer.beta2},
+              {"epsilon", optimizer.epsilon},
+              {"max_grad_norm", optimizer.max_grad_norm}};
+  if (optimizer.scale_lr_from_batch > 0) out["scale_lr_from_batch"] = optimizer.scale_lr_from_batch;
+  if (uses_sgd(optimizer)) out["name"] = "sgd";
+  if (uses_sgd(optimizer)) out["momentum"] = optimizer.momentum;
+  if (optimizer.warmup_ratio > 0) out["warmup_ratio"] = optimizer.warmup_ratio;
+  if (optimizer.min_lr > 0) out["min_lr"] = optimizer.min_lr;
+  for (const train::ParameterGroup& group : optimizer.parameter_groups) {
+    Json entry = {{"patterns", group.patterns}, {"lr_scale", group.lr_scale}};
+    if (group.weight_decay) entry["weight_decay"] = *group.weight_decay;
+    out["parameter_groups"].push_back(entry);
+  }
+  return out;
+}
+
+void describe_tokens_and_results(const Config& config, Json& out) {
+  if (!config.add_tokens.empty()) out["add_tokens"] = config.add_tokens;
+  if (const auto& lora = config.lora) {
+    if (!lora->train_tokens.empty()) out["lora"]["train_tokens"] = lora->train_tokens;
+    if (lora->trains_untrained_tokens) out["lora"]["train_tokens"] = "auto";
+    if (!lora->adapter.empty()) out["lora"]["adapter"] = lora->adapter;
+    if (!lora->merges) out["lora"]["merge"] = false;
+  }
+  if (config.exports_best) out["result"] = "best";
+  if (config.samples != Config().samples) out["samples"] = config.samples;
+}
+
+void describe_trainer_options(const Config& config, Json& out) {
+  if (!config.checkpoint_dir.empty()) out["checkpoint_dir"] = config.checkpoint_dir;
+  if (config.drops_last) out["drop_last"] = true;
+  if (!config.writes_tensorboard) out["tensorboard"] = false;
+  if (config.rollback_on_loss_spike > 0) out["rollback_on_loss_spike"] = config.rollback_on_loss_spike;
+  if (config.log_every > 0) out["log_every"] = config.log_every;
+  for (auto [name, time] : {std::pair("checkpoint_every", config.checkpoint_interval),
+                            {"step_timeout", config.step_timeout},
+                            {"replace_straggler_after", config.replace_straggler_after},
+                            {"stall_alert_after", config.stall_alert_after}}) {
+    if (time) out[name] = fmt::format("{}s", std::chrono::duration<double>(*time).count());
+  }
 }
 
 }  // namespace
 
-std::optional<ConfigProblem> find_problem(const Config& config, const RunOptions& options) {
+std::optional<ConfigProblem> find_problem(const Config& config) {
   ProblemFinder finder;
   finder.check(!config.model.empty(), "model",
                "is required: a name on the Hugging Face Hub, a directory, or a version in the registry");
   check_data(config.data, finder);
   finder.check(!config.output.empty(), "output", "is required, as in \"output: runs/assistant\"");
-  finder.check(config.output.find("://") == std::string::npos, "output",
-               fmt::format("must be a directory or, in a training file, s3://BUCKET/PREFIX, got \"{}\"",
-                           config.output));
+  finder.location("output", config.output);
+  finder.location("checkpoint_dir", config.checkpoint_dir);
+  finder.check(config.checkpoint_dir.empty() || !config.output.starts_with("s3://"), "checkpoint_dir",
+               "cannot be combined with an output in S3, which has the checkpoints");
+  finder.at_least("epochs", config.epochs, 0);
   finder.check(config.steps > 0 || config.epochs > 0, "steps", "or epochs is required");
   finder.check(config.steps == 0 || config.epochs == 0, "epochs", "cannot be combined with steps");
+  finder.check(!config.drops_last || config.epochs > 0, "drop_last",
+               "requires epochs, because all batches are full with steps");
   if (config.lora) {
     finder.check(!config.starts_from_random_weights, "lora",
                  "requires pretrained weights, but initialize is random");
@@ -105,21 +211,14 @@ std::optional<ConfigProblem> find_problem(const Config& config, const RunOptions
     finder.positive("lora.alpha", config.lora->alpha_or_default());
     finder.fraction("lora.dropout", config.lora->dropout);
   }
-  finder.check(config.lora || !describe_options(options).contains("lora"), "lora",
-               "is required for an adapter and its options");
-  const OptimizerConfig& optimizer = config.optimizer;
-  finder.at_least("optimizer.lr", peak_learning_rate(config), 0);
-  finder.at_least("optimizer.weight_decay", optimizer.weight_decay, 0);
-  finder.at_least("optimizer.max_grad_norm", optimizer.max_grad_norm, 0);
-  finder.fraction("optimizer.beta1", optimizer.beta1);
-  finder.fraction("optimizer.beta2", optimizer.beta2);
-  finder.positive("optimizer.epsilon", optimizer.epsilon);
+  check_optimizer(config, finder);
   finder.positive("parallel.cpus", config.parallel.cpus.value_or(1));
   double gpus = config.parallel.gpus.value_or(0);
   finder.check(gpus >= 0 && gpus <= 1, "parallel.gpus",
                fmt::format("must be from 0 to 1, because it applies to each rank, got {}", gpus));
   finder.at_least("gradient_accumulation", config.gradient_accumulation, 1);
   if (!config.parallel.is_automatic) check_layout(config, finder);
+  check_elasticity_and_sharding(config, finder);
   finder.at_least("router_aux_loss_coef", config.router_aux_loss_coef, 0);
   if (const auto& local_sgd = config.local_sgd) {
     finder.check(!local_sgd->exchange_dir.empty(), "local_sgd.exchange_dir", "is required");
@@ -132,7 +231,7 @@ std::optional<ConfigProblem> find_problem(const Config& config, const RunOptions
   return finder.first;
 }
 
-void resolve_targets(LoraConfig& lora, const DecoderConfig& decoder) {
+void resolve_targets(LoraConfig& lora, const Architecture& decoder) {
   std::vector<std::string> known = lora_targets(decoder);
   if (lora.targets == std::vector<std::string>{"all-linear"}) lora.targets.clear();
   for (const std::string& target : lora.targets) {
@@ -172,6 +271,11 @@ Json describe_parallel(const ParallelConfig& parallel) {
   if (parallel.attention == ContextAttention::ring) out["attention"] = "ring";
   if (!parallel.layers_per_stage.empty()) out["layers_per_stage"] = parallel.layers_per_stage;
   if (parallel.tokens_per_rank > 0) out["tokens_per_rank"] = parallel.tokens_per_rank;
+  if (parallel.max_ranks > 0) out["max_ranks"] = parallel.max_ranks;
+  if (const auto& size = parallel.hybrid_sharding)
+    out["hybrid_sharding"] = *size == 0 ? Json("node") : Json(*size);
+  if (parallel.spreads) out["spread"] = true;
+  if (parallel.bucket_size) out["bucket_size"] = fmt::format("{}B", *parallel.bucket_size);
   return out;
 }
 
@@ -179,48 +283,37 @@ double peak_learning_rate(const Config& config) {
   return config.optimizer.lr.value_or(config.lora ? 2e-4 : 2e-5);
 }
 
-std::uint64_t count_steps(const Config& config, const FurtherSettings& further, std::uint64_t rows) {
+std::uint64_t count_steps(const Config& config, std::uint64_t rows) {
   if (config.steps > 0) return config.steps;
-  if (further.drops_last && rows < config.batch_size)
+  if (config.drops_last && rows < config.batch_size)
     throw_invalid("batch_size must be at most the {} rows with drop_last, got {}", rows, config.batch_size);
-  std::uint64_t per_epoch = (rows + (further.drops_last ? 0 : config.batch_size - 1)) / config.batch_size;
-  return further.fractional_epochs > 0 ? share_of_steps(further.fractional_epochs, per_epoch)
-                                       : config.epochs * per_epoch;
+  std::uint64_t per_epoch = (rows + (config.drops_last ? 0 : config.batch_size - 1)) / config.batch_size;
+  return share_of_steps(config.epochs, per_epoch);
 }
 
 const char* name_of(Precision precision) { return name_in(precision, {"f32", "bf16", "fp16"}); }
 
-double learning_rate_at(const Config& config, const FurtherSettings& further, std::uint64_t step,
-                        std::uint64_t steps) {
-  double peak = peak_learning_rate(config) * further.lr_factor;
-  std::uint64_t warmup = config.optimizer.warmup_steps + share_of_steps(further.warmup_ratio, steps);
+double learning_rate_at(const Config& config, std::uint64_t step, std::uint64_t steps) {
+  const OptimizerConfig& optimizer = config.optimizer;
+  double peak = peak_learning_rate(config);
+  if (optimizer.scale_lr_from_batch > 0)
+    peak *= config.batch_size / static_cast<double>(optimizer.scale_lr_from_batch);
+  std::uint64_t warmup = optimizer.warmup_steps + share_of_steps(optimizer.warmup_ratio, steps);
   if (step < warmup) return peak * static_cast<double>(step) / static_cast<double>(warmup);
   double done = step >= steps ? 1 : static_cast<double>(step - warmup) / static_cast<double>(steps - warmup);
-  return train::decayed_rate(config.optimizer.schedule, peak, further.min_lr, done);
+  return train::decayed_rate(optimizer.schedule, peak, optimizer.min_lr, done);
 }
 
 Json describe_config(const Config& config) {
   Json out = {{"model", config.model},
               {"initialize", config.starts_from_random_weights ? "random" : "pretrained"},
               {"data", describe_data(config.data)},
-              {"lora", nullptr}};
-  if (const auto& lora = config.lora)
-    out["lora"] = {{"rank", lora->rank},
-                   {"alpha", lora->alpha_or_default()},
-                   {"dropout", lora->dropout},
-                   {"targets", lora->targets}};
-  const OptimizerConfig& optimizer = config.optimizer;
-  out["optimizer"] = {{"lr", peak_learning_rate(config)},
-                      {"weight_decay", optimizer.weight_decay},
-                      {"warmup_steps", optimizer.warmup_steps},
-                      {"schedule", name_in(optimizer.schedule, {"constant", "linear", "cosine"})},
-                      {"beta1", optimizer.beta1},
-                      {"beta2", optimizer.beta2},
-                      {"epsilon", optimizer.epsilon},
-                      {"max_grad_norm", optimizer.max_grad_norm}};
+              {"lora", describe_lora(config)},
+              {"optimizer", describe_optimizer(config)}};
   out["batch_size"] = config.batch_size;
   out["gradient_accumulation"] = config.gradient_accumulation;
-  out[config.steps > 0 ? "steps" : "epochs"] = config.steps + config.epochs;
+  if (config.steps > 0) out["steps"] = config.steps;
+  if (config.steps == 0) out["epochs"] = config.epochs;
   out["seed"] = config.seed;
   out["precision"] = name_of(config.precision);
   out["activation_checkpointing"] = config.activation_checkpointing;
@@ -228,19 +321,18 @@ Json describe_config(const Config& config) {
   if (config.router_aux_loss_coef > 0) out["router_aux_loss_coef"] = config.router_aux_loss_coef;
   if (const auto& local_sgd = config.local_sgd)
     out["local_sgd"] = {{"site", local_sgd->site}, {"sites", local_sgd->sites}, {"every", local_sgd->every}};
+  describe_tokens_and_results(config, out);
+  describe_trainer_options(config, out);
   return out;
 }
 
-Json describe_options(const RunOptions& options) {
-  Json out = Json::object();
-  if (!options.add_tokens.empty()) out["add_tokens"] = options.add_tokens;
-  if (!options.train_tokens.empty()) out["lora"]["train_tokens"] = options.train_tokens;
-  if (options.trains_untrained_tokens) out["lora"]["train_tokens"] = "auto";
-  if (!options.adapter.empty()) out["lora"]["adapter"] = options.adapter;
-  if (!options.merges) out["lora"]["merge"] = false;
-  if (options.exports_best) out["result"] = "best";
-  if (options.samples != RunOptions().samples) out["samples"] = options.samples;
-  return out;
+Json describe_lora(const Config& config) {
+  if (!config.lora) return nullptr;
+  const LoraConfig& lora = *config.lora;
+  return {{"rank", lora.rank},
+          {"alpha", lora.alpha_or_default()},
+          {"dropout", lora.dropout},
+          {"targets", lora.targets}};
 }
 
 }  // namespace troupe::finetune

@@ -6,14 +6,14 @@
 #include <cstdlib>
 #include <sstream>
 
+#include "actors/data/records/source_sections.h"
 #include "actors/finetune/config.h"
 #include "actors/finetune/file_paths.h"
 #include "actors/finetune/io/files.h"
 #include "actors/finetune/model/adapter.h"
+#include "actors/finetune/pipeline_keys.h"
 #include "actors/support/checked.h"
 #include "actors/support/settings/section.h"
-#include "core/blobs/hash.h"
-#include "core/config/home.h"
 
 namespace troupe::finetune {
 namespace {
@@ -94,6 +94,14 @@ void read_count(const Section& section, const char* key, Integer& to, std::int64
   to = static_cast<Integer>(section.integer(key, static_cast<std::int64_t>(to), min, max));
 }
 
+std::optional<std::chrono::milliseconds> duration_of(const Section& section, const char* key) {
+  constexpr double kYear = 365 * 24 * 3600;
+  if (!section.has(key)) return std::nullopt;
+  if (section.seconds(key) > kYear)
+    section.fail(fmt::format("{} must be at most a year, got {}", key, section.text(key)), section.node(key));
+  return std::chrono::milliseconds(std::llround(1000 * section.seconds(key)));
+}
+
 std::vector<std::string> files_of_mix(const Section& data) {
   Section mix = data.section("mix", "mix");
   std::vector<std::string> files;
@@ -104,8 +112,12 @@ std::vector<std::string> files_of_mix(const Section& data) {
 }
 
 DataConfig read_data(const Section& section) {
-  section.expect(with_further_keys("data", {"files", "format", "field", "max_length", "chat_template",
-                                            "validation_files", "validation_fraction", "prepared"}));
+  std::vector<const char*> keys = {
+      "files",   "format", "field", "max_length", "chat_template", "validation_files", "validation_fraction",
+      "prepared"};
+  keys.insert(keys.end(), data::kSourceKeys.begin(), data::kSourceKeys.end());
+  keys.insert(keys.end(), data::kTokenizeKeys.begin(), data::kTokenizeKeys.end());
+  section.expect(keys);
   DataConfig data{paths_of(section, "files"), paths_of(section, "validation_files"),
                   section.text("prepared")};
   if (section.has("mix") && section.has("files"))
@@ -120,14 +132,14 @@ DataConfig read_data(const Section& section) {
   data.format = enum_of(section, "format", data.format, {"auto", "chat", "completion", "text"});
   data.field = section.text("field");
   read_count(section, "max_length", data.max_length, 2, 1 << 24);
-  const data::TokenizeOptions tokenize = data::read_tokenize_keys(section).options;
-  data.packing = tokenize.packing;
-  data.loss_on_all_tokens = tokenize.loss_on_all_tokens;
   data.validation_fraction = section.number("validation_fraction");
   data.max_dropped_fraction = section.number("max_dropped_fraction", data.max_dropped_fraction);
   data.chat_template = section.text("chat_template");
   if (!data.chat_template.empty() && data.chat_template.find('{') == std::string::npos)
     data.chat_template = read_text_file(path_of(section, "chat_template"));
+  data.pipeline = std::make_shared<const detail::PipelineKeys>(read_pipeline_keys(section, data));
+  data.packing = data.pipeline->tokenize.options.packing;
+  data.loss_on_all_tokens = data.pipeline->tokenize.options.loss_on_all_tokens;
   return data;
 }
 
@@ -139,27 +151,31 @@ LoraConfig read_lora(const Section& section) {
   lora.dropout = section.number("dropout", lora.dropout);
   if (section.has("targets")) lora.targets.clear();
   for (const YamlNode& target : list_of(section, "targets")) lora.targets.push_back(target.text);
+  lora.trains_untrained_tokens = section.node("train_tokens").text == "auto";
+  if (!lora.trains_untrained_tokens)
+    for (const YamlNode& token : list_of(section, "train_tokens")) lora.train_tokens.push_back(token.text);
+  if (section.has("adapter")) lora.adapter = path_of(section, "adapter");
+  lora.merges = section.boolean("merge", true);
   return lora;
 }
 
-RunOptions read_options(const Section& top) {
-  RunOptions options;
-  for (const YamlNode& token : list_of(top, "add_tokens")) options.add_tokens.push_back(token.text);
-  options.exports_best = top.choice("result", {"last", "best"}) == "best";
-  read_count(top, "samples", options.samples, 0, 100);
-  if (!top.has("lora")) return options;
-  Section lora = top.section("lora", "lora");
-  options.trains_untrained_tokens = lora.node("train_tokens").text == "auto";
-  if (!options.trains_untrained_tokens)
-    for (const YamlNode& token : list_of(lora, "train_tokens")) options.train_tokens.push_back(token.text);
-  if (lora.has("adapter")) options.adapter = path_of(lora, "adapter");
-  options.merges = lora.boolean("merge", true);
-  return options;
+std::vector<train::ParameterGroup> read_parameter_groups(const Section& optimizer) {
+  const YamlNode& list = optimizer.node("parameter_groups");
+  if (list.kind != YamlNode::Kind::list)
+    optimizer.fail("parameter_groups must be a list of mappings with patterns", list);
+  std::vector<train::ParameterGroup> groups;
+  for (const YamlNode& node : list.items) {
+    Section group(node, optimizer.file(), "a parameter group");
+    group.expect({"patterns", "lr_scale", "weight_decay"});
+    groups.push_back({group.texts("patterns"), group.number("lr_scale", 1), group.number("weight_decay")});
+  }
+  return groups;
 }
 
 OptimizerConfig read_optimizer(const Section& section) {
-  section.expect(with_further_keys("optimizer", {"lr", "weight_decay", "warmup_steps", "schedule", "beta1",
-                                                 "beta2", "epsilon", "max_grad_norm"}));
+  section.expect({"lr", "weight_decay", "warmup_steps", "schedule", "beta1", "beta2", "epsilon",
+                  "max_grad_norm", "scale_lr_from_batch", "name", "momentum", "warmup_ratio", "min_lr",
+                  "parameter_groups"});
   OptimizerConfig optimizer{section.number("lr")};
   optimizer.weight_decay = section.number("weight_decay", optimizer.weight_decay);
   optimizer.beta1 = section.number("beta1", optimizer.beta1);
@@ -168,6 +184,14 @@ OptimizerConfig read_optimizer(const Section& section) {
   optimizer.max_grad_norm = section.number("max_grad_norm", optimizer.max_grad_norm);
   read_count(section, "warmup_steps", optimizer.warmup_steps, 0);
   optimizer.schedule = enum_of(section, "schedule", optimizer.schedule, {"constant", "linear", "cosine"});
+  optimizer.name = enum_of(section, "name", optimizer.name, {"adamw", "sgd"});
+  if (section.has("momentum") && optimizer.name != train::Settings::Optimizer::sgd)
+    section.fail("momentum requires \"name: sgd\"", section.node("momentum"));
+  optimizer.momentum = section.number("momentum", optimizer.momentum);
+  optimizer.warmup_ratio = section.number("warmup_ratio", 0);
+  optimizer.min_lr = section.number("min_lr", 0);
+  read_count(section, "scale_lr_from_batch", optimizer.scale_lr_from_batch, 1);
+  if (section.has("parameter_groups")) optimizer.parameter_groups = read_parameter_groups(section);
   return optimizer;
 }
 
@@ -198,14 +222,21 @@ void read_layout(const Section& section, ParallelConfig& parallel) {
 }
 
 ParallelConfig read_parallel(const Section& section) {
-  section.expect(with_further_keys(
-      "parallel",
-      {"ranks", "zero", "tensor", "pipeline", "stages_per_rank", "layers_per_stage", "context", "attention",
-       "tokens_per_rank", "expert", "auto", "ranks_per_node", "cluster", "cpus", "gpus"}));
+  section.expect({"ranks", "zero", "tensor", "pipeline", "stages_per_rank", "layers_per_stage", "context",
+                  "attention", "tokens_per_rank", "expert", "auto", "ranks_per_node", "cluster", "cpus",
+                  "gpus", "max_ranks", "hybrid_sharding", "spread", "bucket_size"});
   ParallelConfig parallel{.cpus = section.number("cpus"), .gpus = section.number("gpus")};
   parallel.is_automatic = section.boolean("auto", false);
   if (section.has("cluster")) parallel.cluster_file = path_of(section, "cluster");
   read_count(section, "ranks", parallel.ranks, 1, 65536);
+  read_count(section, "max_ranks", parallel.max_ranks, 1, 65536);
+  parallel.has_default_ranks = !section.has("ranks") && !section.has("max_ranks");
+  if (section.has("hybrid_sharding")) parallel.hybrid_sharding = 0;
+  if (parallel.hybrid_sharding && section.text("hybrid_sharding") != "node")
+    read_count(section, "hybrid_sharding", *parallel.hybrid_sharding, 1, 65536);
+  parallel.spreads = section.boolean("spread", false);
+  if (section.has("bucket_size"))
+    parallel.bucket_size = static_cast<std::uint64_t>(section.bytes("bucket_size"));
   read_layout(section, parallel);
   if (section.has("ranks_per_node") && !parallel.is_automatic)
     section.fail("ranks_per_node requires auto", section.node("ranks_per_node"));
@@ -266,6 +297,12 @@ void read_locations(const Section& top, Config& config) {
   const char* trial = std::getenv("TROUPE_TRIAL_DIR");
   if (trial != nullptr && top.node("output").line != kOverrideLine) config.output.clear();
   if (trial != nullptr && config.output.empty()) config.output = trial;
+  // A sweep would read the event file in addition to the reports, and it writes event files of its own.
+  config.writes_tensorboard = top.boolean("tensorboard", trial == nullptr);
+  config.checkpoint_dir = top.text("checkpoint_dir");
+  if (top.has("checkpoint_dir") && config.checkpoint_dir.empty())
+    top.fail("checkpoint_dir must be a path or s3://BUCKET/PREFIX, got an empty value",
+             top.node("checkpoint_dir"));
   config.code_directory = fs::absolute(top.file()).parent_path();
 }
 
@@ -281,48 +318,70 @@ Precision default_precision(const Config& config, bool has_gpus) {
   }
 }
 
-std::uint64_t read_epochs(const Section& top) {
+double read_epochs(const Section& top) {
   double epochs = top.number("epochs", 0);
   if (top.has("epochs") && !(epochs > 0 && epochs <= 1e6))
     top.fail(fmt::format("epochs must be > 0 and at most 1000000, got {}", epochs), top.node("epochs"));
-  return static_cast<std::uint64_t>(std::ceil(epochs));
+  return epochs;
+}
+
+void read_recovery(const Section& top, Config& config) {
+  if (top.text("checkpoint_every").find_first_of("smhd") != std::string::npos)
+    config.checkpoint_interval = duration_of(top, "checkpoint_every");
+  else
+    read_count(top, "checkpoint_every", config.checkpoint_every, 1);
+  read_count(top, "peer_checkpoint_every", config.peer_checkpoint_every, 1);
+  read_count(top, "keep_checkpoints", config.keep_checkpoints, 1);
+  config.rollback_on_loss_spike = top.number("rollback_on_loss_spike", 0);
+  config.step_timeout = duration_of(top, "step_timeout");
+  config.replace_straggler_after = duration_of(top, "replace_straggler_after");
+  config.stall_alert_after = duration_of(top, "stall_alert_after");
 }
 
 Config read_settings(const Section& top, bool has_gpus = false) {
-  top.expect(with_further_keys("", {"model",
-                                    "revision",
-                                    "initialize",
-                                    "data",
-                                    "lora",
-                                    "optimizer",
-                                    "batch_size",
-                                    "gradient_accumulation",
-                                    "steps",
-                                    "epochs",
-                                    "seed",
-                                    "precision",
-                                    "activation_checkpointing",
-                                    "parallel",
-                                    "evaluate_every",
-                                    "checkpoint_every",
-                                    "keep_checkpoints",
-                                    "peak_tflops",
-                                    "output",
-                                    "router_aux_loss_coef",
-                                    "local_sgd",
-                                    "require_topology",
-                                    "prefer_topology",
-                                    "topology_wait",
-                                    "peer_checkpoint_every",
-                                    "add_tokens",
-                                    "result",
-                                    "samples"}));
+  top.expect({"model",
+              "revision",
+              "initialize",
+              "data",
+              "lora",
+              "optimizer",
+              "batch_size",
+              "gradient_accumulation",
+              "steps",
+              "epochs",
+              "seed",
+              "precision",
+              "activation_checkpointing",
+              "parallel",
+              "evaluate_every",
+              "checkpoint_every",
+              "keep_checkpoints",
+              "peak_tflops",
+              "output",
+              "router_aux_loss_coef",
+              "local_sgd",
+              "require_topology",
+              "prefer_topology",
+              "topology_wait",
+              "peer_checkpoint_every",
+              "add_tokens",
+              "result",
+              "samples",
+              "checkpoint_dir",
+              "drop_last",
+              "tensorboard",
+              "rollback_on_loss_spike",
+              "step_timeout",
+              "replace_straggler_after",
+              "stall_alert_after",
+              "log_every"});
   Config config;
   read_locations(top, config);
   config.starts_from_random_weights = top.choice("initialize", {"pretrained", "random"}) == "random";
   if (top.has("data")) config.data = read_data(top.section("data", "data"));
   if (top.has("lora")) config.lora = read_lora(top.section("lora", "lora"));
   if (top.has("optimizer")) config.optimizer = read_optimizer(top.section("optimizer", "optimizer"));
+  config.parallel.has_default_ranks = true;
   if (top.has("parallel")) config.parallel = read_parallel(top.section("parallel", "parallel"));
   read_count(top, "batch_size", config.batch_size, 1);
   config.gradient_accumulation = default_micro_batches(config);
@@ -331,20 +390,23 @@ Config read_settings(const Section& top, bool has_gpus = false) {
   config.epochs = read_epochs(top);
   read_count(top, "seed", config.seed, 0, INT64_MAX);
   read_count(top, "evaluate_every", config.evaluate_every, 1);
-  if (!has_checkpoint_duration(top)) read_count(top, "checkpoint_every", config.checkpoint_every, 1);
-  read_count(top, "peer_checkpoint_every", config.peer_checkpoint_every, 1);
+  read_count(top, "log_every", config.log_every, 1);
+  config.drops_last = top.boolean("drop_last", false);
+  read_recovery(top, config);
   config.topology = {top.text("require_topology"), top.text("prefer_topology")};
   if (top.has("require_topology") && config.topology.required.empty())
     top.fail("require_topology must be a level, such as rack, got an empty value",
              top.node("require_topology"));
   if (top.has("topology_wait"))
     config.topology.wait_ms = static_cast<std::int64_t>(1000 * top.seconds("topology_wait"));
-  read_count(top, "keep_checkpoints", config.keep_checkpoints, 1);
   config.precision = enum_of(top, "precision", default_precision(config, has_gpus), {"f32", "bf16", "fp16"});
   config.activation_checkpointing = top.boolean("activation_checkpointing", false);
   config.peak_tflops = top.number("peak_tflops", 0);
   config.router_aux_loss_coef = top.number("router_aux_loss_coef", 0);
   if (top.has("local_sgd")) config.local_sgd = read_local_sgd(top.section("local_sgd", "local_sgd"));
+  for (const YamlNode& token : list_of(top, "add_tokens")) config.add_tokens.push_back(token.text);
+  config.exports_best = top.choice("result", {"last", "best"}) == "best";
+  read_count(top, "samples", config.samples, 0, 100);
   return config;
 }
 
@@ -368,16 +430,6 @@ YamlNode read_tree(const std::string& file, const std::vector<std::string>& over
   return tree;
 }
 
-void move_output_to_bucket(const Section& top, Config& config, FurtherSettings& further) {
-  if (top.has("checkpoint_dir"))
-    top.fail("checkpoint_dir cannot be combined with an output in S3, which has the checkpoints",
-             top.node("checkpoint_dir"));
-  further.output_url = config.output.substr(0, config.output.find_last_not_of('/') + 1);
-  further.written["output"] = further.output_url;
-  further.checkpoint_dir = further.output_url + "/checkpoints";
-  config.output = fs::path(checked(home())) / "runs" / hash_of(further.output_url).substr(0, 16);
-}
-
 Config read_without_inputs(YamlNode tree, const std::string& file, bool has_gpus = false) {
   for (const char* key : {"files", "mix", "validation_files", "chat_template", "prepared"}) {
     if (tree.at("data").find(key) != nullptr) tree.at("data").at(key) = {};
@@ -388,49 +440,23 @@ Config read_without_inputs(YamlNode tree, const std::string& file, bool has_gpus
   Config completed = config;
   completed.data.files = {file};
   completed.output = file;
-  if (config.epochs == 0) completed.steps = 1;
+  if (config.steps == 0 && config.epochs == 0) completed.epochs = 1;
+  // A plan may be for another number of ranks or another layout than these two allow.
+  completed.parallel.max_ranks = 0;
+  completed.parallel.hybrid_sharding.reset();
   if (auto problem = find_problem(completed)) top.fail(problem->message, node_of_key(tree, problem->key));
   return config;
 }
 
 }  // namespace
 
-Config read_config(const std::string& file, const std::vector<std::string>& overrides) {
-  return read_config_for_cluster(file, overrides, false);
-}
-
-Config read_config_for_cluster(const std::string& file, const std::vector<std::string>& overrides,
-                               bool has_gpus) {
-  auto [config, options] = read_training_file(file, overrides, has_gpus);
-  if (options != RunOptions())
-    throw_invalid("{}: a Config cannot hold the settings {}; use read_training_file()", file,
-                  describe_options(options).dump());
-  return config;
-}
-
-TrainingFile read_training_file(const std::string& file, const std::vector<std::string>& overrides,
-                                bool has_gpus) {
-  auto [config, options, further] = read_whole_file(file, overrides, has_gpus);
-  if (!further.written.empty())
-    throw_invalid("{}: a TrainingFile cannot hold the settings {}; use run_file()", file,
-                  further.written.dump());
-  return {config, options};
-}
-
-WholeFile read_whole_file(const std::string& file, const std::vector<std::string>& overrides, bool has_gpus) {
+Config read_config(const std::string& file, const std::vector<std::string>& overrides, bool has_gpus) {
   YamlNode tree = read_tree(file, overrides);
-  resolve_further_paths(tree, file);
+  resolve_paths(tree, file);
   Section top(tree, file, "the training file");
   Config config = read_settings(top, has_gpus);
-  Config local = config;
-  if (config.output.starts_with("s3://")) local.output = file;
-  if (auto problem = find_problem(local)) top.fail(problem->message, node_of_key(tree, problem->key));
-  FurtherSettings further = read_further_settings(top, config);
-  if (config.output.starts_with("s3://")) move_output_to_bucket(top, config, further);
-  // A sweep would read the event file in addition to the reports, and it writes event files of its own.
-  if (std::getenv("TROUPE_TRIAL_DIR") != nullptr && !top.has("tensorboard"))
-    further.writes_tensorboard = false;
-  return {config, read_options(top), further};
+  if (auto problem = find_problem(config)) top.fail(problem->message, node_of_key(tree, problem->key));
+  return config;
 }
 
 Config read_config_for_planning(const std::string& file, const std::vector<std::string>& overrides,

@@ -54,7 +54,7 @@ fs::path resolve_path(const Section& section, const YamlNode& node) {
   return (base / settings::expand_home(node.text)).lexically_normal();
 }
 
-void resolve_further_paths(YamlNode& tree, const std::string& file) {
+void resolve_paths(YamlNode& tree, const std::string& file) {
   Section top(tree, file, "the training file");
   YamlNode* checkpoints = member_of(&tree, "checkpoint_dir");
   // Trials cannot share checkpoints.

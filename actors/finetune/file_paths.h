@@ -13,7 +13,7 @@ namespace troupe::finetune {
 inline constexpr int kOverrideLine = 0;
 
 std::filesystem::path resolve_path(const settings::Section& section, const settings::YamlNode& node);
-// Changes the paths in the tree that read_further_settings() takes as they are.
-void resolve_further_paths(settings::YamlNode& tree, const std::string& file);
+// Changes the paths in the tree that are passed on as they are: checkpoint_dir and those of `data`.
+void resolve_paths(settings::YamlNode& tree, const std::string& file);
 
 }  // namespace troupe::finetune

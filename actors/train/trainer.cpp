@@ -258,7 +258,7 @@ Result Trainer::run(const detail::Recipe& recipe) const {
   detail::Callbacks callbacks = callbacks_;
   if (!callbacks.on_progress && settings.log_every == 0) callbacks.on_progress = ProgressLine();
   if (settings.parameter_servers) return run_with_parameter_servers(recipe, settings, callbacks);
-  return TrainingRun(recipe, settings, callbacks, extensions_).run();
+  return TrainingRun(recipe, settings, callbacks).run();
 }
 
 }  // namespace troupe::train

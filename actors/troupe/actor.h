@@ -17,7 +17,6 @@
 #include <utility>
 
 #include "core/base/ids.h"
-#include "troupe/detail/class_features.h"
 #include "troupe/detail/library_abi.h"
 
 namespace troupe {
@@ -28,12 +27,36 @@ struct MethodList {};
 template <class... A>
 struct Constructor {};
 
-template <class T, class Constructors = std::tuple<>, class Methods = MethodList<>>
+namespace detail {
+
+// Methods are compared as types, because addresses of inline functions are not constants with all flags.
+template <auto M>
+struct MethodTag {};
+template <auto A, auto B>
+inline constexpr bool same_method = std::is_same_v<MethodTag<A>, MethodTag<B>>;
+
+template <int Limit, auto... Methods>
+struct ConcurrencyGroup {
+  static constexpr int kLimit = Limit;
+  static constexpr int kSize = sizeof...(Methods);
+  template <auto M>
+  static constexpr bool contains = (same_method<M, Methods> || ...);
+};
+
+template <class Tuple, class Last>
+using Appended = decltype(std::tuple_cat(std::declval<Tuple>(), std::declval<std::tuple<Last>>()));
+
+}  // namespace detail
+
+template <class T, class Constructors = std::tuple<>, class Methods = MethodList<>,
+          class Groups = std::tuple<>, class Hooks = std::tuple<>>
 struct Description {
   using Type = T;
   using ConstructorList =
       std::conditional_t<std::is_same_v<Constructors, std::tuple<>>, std::tuple<Constructor<>>, Constructors>;
   using Listed = Methods;
+  using GroupList = Groups;
+  using StartHooks = Hooks;
 
   const char* name;
   int concurrency = 1;
@@ -44,19 +67,17 @@ struct Description {
     static_assert(
         std::is_constructible_v<T, A...> || requires { T{std::declval<A>()...}; },
         "the class has no constructor with these parameter types");
-    using More =
-        decltype(std::tuple_cat(std::declval<Constructors>(), std::declval<std::tuple<Constructor<A...>>>()));
-    return Description<T, More, Methods>{name, concurrency, is_shared};
+    using More = detail::Appended<Constructors, Constructor<A...>>;
+    return Description<T, More, Methods, Groups, Hooks>{name, concurrency, is_shared};
   }
   template <auto... M>
   constexpr auto methods() const {
     static_assert((std::is_member_function_pointer_v<decltype(M)> && ...), "list methods as &Class::method");
-    using List = typename detail::FeaturesOf<Methods>::template WithMethods<MethodList<M...>>;
-    return Description<T, Constructors, List>{name, concurrency, is_shared};
+    return Description<T, Constructors, MethodList<M...>, Groups, Hooks>{name, concurrency, is_shared};
   }
   // Up to n calls in progress at a time: coroutine methods interleave where they co_await. They never run at
   // once.
-  constexpr auto concurrent(int n) const { return Description<T, Constructors, Methods>{name, n, is_shared}; }
+  constexpr auto concurrent(int n) const { return Description{name, n, is_shared}; }
   // Gives these methods `Limit` slots and a queue of their own, so they and the other methods never wait for
   // each other's slots. The other methods share the slots of concurrent(), or one slot. Calls of different
   // groups interleave like concurrent calls, and may start in any order.
@@ -64,20 +85,20 @@ struct Description {
   constexpr auto concurrency_group() const {
     static_assert(Limit >= 1 && sizeof...(M) > 0,
                   "write concurrency_group<LIMIT, &Class::method, …>() with LIMIT >= 1");
-    using List = typename detail::FeaturesOf<Methods>::template With<detail::GroupFeature<Limit, M...>>;
-    return Description<T, Constructors, List>{name, concurrency, is_shared};
+    using More = detail::Appended<Groups, detail::ConcurrencyGroup<Limit, M...>>;
+    return Description<T, Constructors, Methods, More, Hooks>{name, concurrency, is_shared};
   }
   // Runs the method after each construction: the first, a restart, or that of a pool's new actor. It returns
   // void, Future<void> or Task<void>, and no call is served until it has finished, so it must not wait for
   // one. Its failure counts as a failure of the constructor. A durable actor loads its state afterward.
   template <auto M>
   constexpr auto on_start() const {
-    using List = typename detail::FeaturesOf<Methods>::template With<detail::StartFeature<M>>;
-    return Description<T, Constructors, List>{name, concurrency, is_shared};
+    using More = detail::Appended<Hooks, detail::MethodTag<M>>;
+    return Description<T, Constructors, Methods, Groups, More>{name, concurrency, is_shared};
   }
   // Other programs, and other builds of this one, may call it: methods are then found by name, and what they
   // take and give is compared. Classes with save and load are shared without this.
-  constexpr auto shared() const { return Description<T, Constructors, Methods>{name, concurrency, true}; }
+  constexpr auto shared() const { return Description{name, concurrency, true}; }
 };
 
 namespace detail {

@@ -4,9 +4,11 @@
 // Plain data, which any thread may use. Errors: InvalidArgument and NotFound.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -20,6 +22,10 @@ namespace troupe::finetune {
 
 enum class DataFormat : std::uint8_t { automatic, chat, completion, text };
 enum class Precision : std::uint8_t { f32, bf16, fp16 };
+
+namespace detail {
+struct PipelineKeys;
+}
 
 struct DataConfig {
   std::vector<std::string> files = {}, validation_files = {};
@@ -35,14 +41,22 @@ struct DataConfig {
   std::optional<double> validation_fraction = {};
   // The run fails if a larger share of the records is malformed or has nothing to predict.
   double max_dropped_fraction = 0.5;
+  // read_config() sets it to the keys that a training file shares with pipeline files, such as steps and mix.
+  std::shared_ptr<const detail::PipelineKeys> pipeline = {};
 };
 
-// AdamW, with the defaults and the schedules of transformers' Trainer.
+// The defaults and the schedules are those of transformers' Trainer.
 struct OptimizerConfig {
   std::optional<double> lr = {};  // The default is 2e-4 with LoRA, and 2e-5 without.
   double weight_decay = 0, beta1 = 0.9, beta2 = 0.999, epsilon = 1e-8, max_grad_norm = 1;
   std::uint64_t warmup_steps = 0;
   train::Schedule schedule = train::Schedule::linear;
+  train::Settings::Optimizer name = train::Settings::Optimizer::adamw;
+  double momentum = 0.9;    // Of SGD.
+  double warmup_ratio = 0;  // A share of all steps, instead of warmup_steps.
+  double min_lr = 0;
+  std::uint32_t scale_lr_from_batch = 0;  // Unless it is 0, `lr` is multiplied by batch_size divided by it.
+  std::vector<train::ParameterGroup> parameter_groups = {};
 };
 
 struct ParallelConfig {
@@ -60,6 +74,13 @@ struct ParallelConfig {
   std::uint32_t ranks_per_node =
       0;  // Unless it is 0, the planner counts on at most this many devices of a node.
   std::string cluster_file = {};  // Describes the hardware for the planner, instead of the running cluster.
+  std::uint32_t max_ranks = 0;    // Unless it is 0, the training is elastic.
+  // The size of the groups within which the state is sharded. 0 stands for the ranks of a node.
+  std::optional<std::uint32_t> hybrid_sharding = {};
+  bool spreads = false;
+  std::optional<std::uint64_t> bucket_size = {};  // In bytes.
+  // It is set for a file without ranks and max_ranks, for which `troupe train` uses all GPUs of its job.
+  bool has_default_ranks = false;
 };
 
 struct Config {
@@ -70,7 +91,8 @@ struct Config {
   std::optional<LoraConfig> lora = {};  // Without it, all weights are trained.
   OptimizerConfig optimizer = {};
   std::uint32_t batch_size = 8, gradient_accumulation = 1;
-  std::uint64_t steps = 0, epochs = 0;  // Exactly one of them must be set.
+  std::uint64_t steps = 0;  // Exactly one of `steps` and `epochs` must be set.
+  double epochs = 0;
   std::uint64_t seed = 1;
   Precision precision = Precision::f32;
   bool activation_checkpointing = false;
@@ -78,46 +100,33 @@ struct Config {
   // In steps. By default, there are four evaluations, and Trainer chooses when to save checkpoints.
   std::uint64_t evaluate_every = 0, checkpoint_every = 0;
   std::uint32_t keep_checkpoints = 2;
-  double peak_tflops = 0;  // Of one rank, for the MFU. The default is measured with a matrix product.
-  std::string output = {};
-  bool overwrite = false;            // Replaces an earlier run in `output` instead of resuming it.
+  double peak_tflops = 0;   // Of one rank, for the MFU. The default is measured with a matrix product.
+  std::string output = {};  // A directory or s3://BUCKET/PREFIX.
+  bool overwrite = false;   // Replaces an earlier run in `output` instead of resuming it.
   std::string code_directory = ".";  // The lineage records the commit of the Git repository around it.
   double router_aux_loss_coef = 0;
   std::optional<train::LocalSgd> local_sgd = {};
   TopologyRequest topology = {};
-  std::uint64_t peer_checkpoint_every = 0;  // In steps. With 0, there are no checkpoints in memory.
+  std::uint64_t peer_checkpoint_every = 0;   // In steps. With 0, there are no checkpoints in memory.
+  std::vector<std::string> add_tokens = {};  // Special tokens that are added to the tokenizer and the model.
+  bool exports_best = false;                 // The result is the checkpoint with the lowest validation loss.
+  std::uint32_t samples = 3;                 // The number of answers that are generated at the end.
+  std::string checkpoint_dir = {};           // The default is `checkpoints` in `output`.
+  std::optional<std::chrono::milliseconds> checkpoint_interval = {};  // Instead of checkpoint_every.
+  bool drops_last = false, writes_tensorboard = true;
+  // See the options of Trainer with these names.
+  std::uint64_t log_every = 0;
+  double rollback_on_loss_spike = 0;
+  std::optional<std::chrono::milliseconds> step_timeout = {}, replace_straggler_after = {},
+                                           stall_alert_after = {};
 };
 
 // Reads a training file. Each override has the form "optimizer.lr=1e-4". Paths in the file are relative to
 // its directory, and those in overrides to the current directory. In a trial of a sweep, the output directory
-// is the trial's unless an override sets it.
-Config read_config(const std::string& file, const std::vector<std::string>& overrides = {});
-// The same, but `precision` also defaults to bf16 if `parallel.gpus` is unset and the cluster has GPUs.
-Config read_config_for_cluster(const std::string& file, const std::vector<std::string>& overrides,
-                               bool has_gpus);
-
-// Further settings of a run. Only read_training_file() accepts their keys.
-struct RunOptions {
-  std::vector<std::string> add_tokens = {};  // Special tokens that are added to the tokenizer and the model.
-  // With LoRA, the embeddings of these tokens are trained too, as are those of new tokens.
-  std::vector<std::string> train_tokens = {};
-  bool trains_untrained_tokens = false;  // Also those of the stop tokens, and of untrained special tokens.
-  std::string adapter = {};              // The directory of a peft adapter to start from.
-  bool merges = true;                    // Whether a run with LoRA also writes the whole model.
-  bool exports_best = false;             // The result is the checkpoint with the lowest validation loss.
-  std::uint32_t samples = 3;             // The number of answers that are generated at the end.
-
-  bool operator==(const RunOptions&) const = default;
-};
-
-struct TrainingFile {
-  Config config;
-  RunOptions options;
-};
-
-// Like read_config_for_cluster(). It refuses the keys that neither struct has, which run_file() accepts.
-TrainingFile read_training_file(const std::string& file, const std::vector<std::string>& overrides = {},
-                                bool has_gpus = false);
+// is the trial's unless an override sets it. With `has_gpus`, `precision` also defaults to bf16 if
+// `parallel.gpus` is unset.
+Config read_config(const std::string& file, const std::vector<std::string>& overrides = {},
+                   bool has_gpus = false);
 
 struct Result {
   std::uint64_t step = 0;
@@ -137,7 +146,7 @@ struct SamplePlan {
 
 // The argument from which each rank constructs its model.
 struct ModelSpec {
-  DecoderConfig decoder;
+  Architecture decoder;
   std::optional<LoraConfig> lora;
   bool starts_from_random_weights = false, uses_gpu = false;
   Precision precision = Precision::f32;
@@ -146,7 +155,6 @@ struct ModelSpec {
   DecoderPlan plan = {};
   std::int64_t tokens_per_rank = 0;
   bool recomputes = false;
-  DecoderVariant variant = {};
   SamplePlan samples = {};
 };
 
@@ -162,7 +170,7 @@ struct Backend {
   std::function<train::Result(const train::Trainer&, const ModelSpec&)> train;
 };
 
-Result run(const Config& config, const Backend& backend, const RunOptions& options = {});
+Result run(const Config& config, const Backend& backend);
 Result run_file(const std::string& file, const std::vector<std::string>& overrides, bool overwrite,
                 const Backend& backend);
 

@@ -21,7 +21,7 @@
 
 #include "core/cluster/topology_request.h"
 #include "troupe/detail/recipe.h"
-#include "troupe/detail/train_extensions.h"
+#include "troupe/detail/weight_map.h"
 #include "troupe/errors.h"
 #include "troupe/parallel.h"
 #include "troupe/train_model.h"
@@ -169,6 +169,8 @@ struct Settings {
   TopologyRequest topology = {};
   std::uint64_t peer_checkpoint_every = 0;
   std::int64_t replace_straggler_after_ms = 300'000, stall_alert_after_ms = 600'000;
+  std::string mismatch_prefix = "initial_weights()";  // Begins the error if they do not fit the model.
+  bool saves_frozen_weights = true;
 };
 
 // Receives the loss of a step and the metrics of Model::evaluate(). Returning false stops the training.
@@ -184,6 +186,8 @@ struct Callbacks {
   OnReport on_report;
   LrSchedule lr_schedule;
   std::function<void(std::uint64_t, const Metrics&)> on_evaluation;
+  std::function<void(const TokenLists&)> on_samples;
+  std::function<WeightMap(const std::string& initial_weights)> map_weights = map_safetensors;
 };
 }  // namespace detail
 
@@ -223,6 +227,12 @@ class Trainer {
   // Starts from a safetensors file, or from a directory of such files, which all nodes can read. It must hold
   // every parameter. A checkpoint in checkpoint_dir() takes precedence.
   Trainer& initial_weights(std::string path) { return set(settings_.initial_weights, std::move(path)); }
+  // Presents the stored tensors under other names, as troupe::finetune does. `mismatch_prefix` begins the
+  // error if they do not fit the model.
+  Trainer& map_initial_weights(detail::WeightMap weights, std::string mismatch_prefix) {
+    callbacks_.map_weights = [weights = std::move(weights)](const std::string&) { return weights; };
+    return set(settings_.mismatch_prefix, std::move(mismatch_prefix));
+  }
   // Takes shell patterns of the parameters that initial_weights() may lack, such as a new head or adapters.
   // They keep the values that the constructor has given them.
   Trainer& new_parameters(std::vector<std::string> patterns) {
@@ -318,6 +328,8 @@ class Trainer {
   Trainer& keep_best_checkpoint(std::string metric, MetricGoal goal) {
     return set(settings_.best_metric, std::move(metric)).set(settings_.best_goal, goal);
   }
+  // With false, checkpoints leave out the frozen parameters, and a resume reads them from initial_weights().
+  Trainer& save_frozen_weights(bool value) { return set(settings_.saves_frozen_weights, value); }
   // With false, Result::parameters stays empty. Use it for a model that does not fit in the driver's memory.
   Trainer& return_parameters(bool value) { return set(settings_.returns_parameters, value); }
   // Restarts a rank whose step takes longer than this. By default, a rank is restarted after the other ranks
@@ -359,6 +371,11 @@ class Trainer {
   Trainer& on_step(std::function<void(const StepMetrics&)> callback) {
     return set(callbacks_.on_step, std::move(callback));
   }
+  // Calls `callback` with the tokens that a model of troupe::finetune generates from the best checkpoint if
+  // one is kept, and otherwise after the last step.
+  Trainer& on_samples(std::function<void(const detail::TokenLists&)> callback) {
+    return set(callbacks_.on_samples, std::move(callback));
+  }
   // Prints the metrics of every n-th step instead of the default progress line.
   Trainer& log_every(std::uint64_t steps) { return set(settings_.log_every, steps); }
   // Appends the metrics of every step to metrics.jsonl and to a TensorBoard event file in this directory.
@@ -372,8 +389,6 @@ class Trainer {
     return run(detail::Recipe::of<M>(arguments...));
   }
 
-  detail::Extensions& extensions() { return extensions_; }  // For Troupe's own models.
-
  private:
   Result run(const detail::Recipe& recipe) const;
   template <class T>
@@ -385,7 +400,6 @@ class Trainer {
   Settings settings_;
   std::uint32_t rate_batch_ = 0;
   detail::Callbacks callbacks_;
-  detail::Extensions extensions_;
 };
 
 // Shows the progress on standard output: redrawn in place on a terminal, and as a few lines otherwise. Copies

@@ -56,4 +56,17 @@ class Model {
   virtual std::vector<Parameter> frozen_parameters() { return {}; }
 };
 
+namespace detail {
+
+using TokenLists = std::vector<std::vector<std::int64_t>>;
+
+// A second base class of a model that generates tokens after the training.
+class Sampler {
+ public:
+  virtual ~Sampler() = default;
+  // Runs on all ranks, as Model::evaluate() does. The result of rank 0 counts.
+  virtual TokenLists sample() = 0;
+};
+
+}  // namespace detail
 }  // namespace troupe::train

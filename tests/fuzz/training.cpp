@@ -31,16 +31,16 @@ void read_sweep(const std::string& file, const std::string& content) {
 }
 
 void read_training(const std::string& file, const std::string&) {
-  finetune::Config config = finetune::read_whole_file(file).config;
+  finetune::Config config = finetune::read_config(file);
   require(config.batch_size >= 1 && config.gradient_accumulation >= 1, "a batch is not empty");
 }
 
 void read_model(const std::string& file, const std::string&) {
   std::filesystem::rename(file, "config.json");
-  auto [config, variant] = finetune::Architecture::load(".");
-  require(std::ssize(variant.rope_of_layer) == config.layers, "each layer has a RoPE");
-  for (std::size_t rope : variant.rope_of_layer)
-    require(2 * std::ssize(variant.ropes.at(rope).frequencies) <= config.head_dim, "a RoPE fits a head");
+  auto config = finetune::Architecture::load(".");
+  require(std::ssize(config.rope_of_layer) == config.layers, "each layer has a RoPE");
+  for (std::size_t rope : config.rope_of_layer)
+    require(2 * std::ssize(config.ropes.at(rope).frequencies) <= config.head_dim, "a RoPE fits a head");
 }
 
 void read_adapter(const std::string& file, const std::string&) {

@@ -103,8 +103,8 @@ Json describe_adapter(const LoraConfig& lora, const Architecture& architecture, 
               {"inference_mode", true}};
   if (is_nested)
     out["target_modules"] = fmt::format(R"(.*language_model\..*\.({}))", fmt::join(lora.targets, "|"));
-  if (const std::vector<std::int64_t>& tokens = architecture.variant.trained_tokens; !tokens.empty()) {
-    for (const std::string& layer : token_layers(architecture.config))
+  if (const std::vector<std::int64_t>& tokens = architecture.trained_tokens; !tokens.empty()) {
+    for (const std::string& layer : token_layers(architecture))
       out["trainable_token_indices"][last_part(layer)] = tokens;
   }
   return out;

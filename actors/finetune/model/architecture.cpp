@@ -34,13 +34,7 @@ const Family& read_family(const ConfigKeys& keys) {
   return *family;
 }
 
-// A program may have made up the model type.
-Form form_of(const DecoderConfig& config) {
-  const Family* family = find_family(config.model_type);
-  return family == nullptr ? Form::plain : family->form;
-}
-
-void read_sizes(const ConfigKeys& keys, DecoderConfig& config) {
+void read_sizes(const ConfigKeys& keys, Architecture& config) {
   constexpr std::int64_t kMaxLayers = 4096;
   constexpr std::int64_t kMaxHeadSize = 65536;
   config.vocab_size = keys.size("vocab_size");
@@ -65,7 +59,7 @@ void read_sizes(const ConfigKeys& keys, DecoderConfig& config) {
 
 // transformers 4 writes rope_theta and rope_scaling. transformers 5 writes rope_parameters, which may have an
 // object for each type of layer.
-detail::Rope read_first_rope(const ConfigKeys& keys, DecoderConfig& config) {
+Rope read_first_rope(const ConfigKeys& keys, Architecture& config) {
   const char* key = keys.has("rope_scaling") ? "rope_scaling" : "rope_parameters";
   Json parameters = keys.has(key) ? keys.object[key] : Json::object();
   if (parameters.contains("full_attention")) parameters = Json(parameters["full_attention"]);
@@ -88,8 +82,7 @@ Architecture Architecture::load(const std::string& directory) {
   keys.require_default("rope_interleaved", false);
   keys.require_default("is_causal", true);
 
-  Architecture result;
-  auto& [config, variant] = result;
+  Architecture config;
   config.model_type = family.model_type;
   read_sizes(keys, config);
   config.ties_embeddings = keys.flag("tie_word_embeddings");
@@ -97,40 +90,23 @@ Architecture Architecture::load(const std::string& directory) {
   config.attention_dropout = keys.number("attention_dropout", 0);
   config.initializer_range = keys.number("initializer_range", 0.02);
   config.windows.assign(static_cast<std::size_t>(config.layers), 0);
-  variant.rope_of_layer.assign(config.windows.size(), 0);
-  variant.ropes = {read_first_rope(keys, config)};
-  config.rope_frequencies = variant.ropes[0].frequencies;
-  config.rope_amplitude = variant.ropes[0].amplitude;
-  variant.fuses_projections = family.form == Form::fused;
-  family.describe(keys, config, variant);
-  if (!variant.uses_gelu && object.value("hidden_act", Json()) != "swish")
+  config.rope_of_layer.assign(config.windows.size(), 0);
+  config.ropes = {read_first_rope(keys, config)};
+  family.describe(keys, config);
+  if (!config.uses_gelu && object.value("hidden_act", Json()) != "swish")
     keys.require_default("hidden_act", "silu");
   if (!family.has_obsolete_auto_map) keys.require_default("auto_map", nullptr);
   bool is_partial =
-      std::ssize(config.rope_frequencies) * 2 != config.head_dim || variant.ropes[0].short_length > 0;
+      std::ssize(config.ropes[0].frequencies) * 2 != config.head_dim || config.ropes[0].short_length > 0;
   if (is_partial && !family.supports_partial_rope)
     throw_invalid("{}: partial_rotary_factor and longrope require the model_type {}, got {}", keys.file,
                   list_model_types([](const Family& one) { return one.supports_partial_rope; }),
                   config.model_type);
-  return result;
+  return config;
 }
 
-Architecture Architecture::of(const DecoderConfig& config) {
-  if (form_of(config) != Form::plain)
-    throw_invalid("a DecoderConfig does not describe a {} model completely; use Architecture::load()",
-                  config.model_type);
-  return {config,
-          {.ropes = {{config.rope_frequencies, config.rope_amplitude}},
-           .rope_of_layer = std::vector<std::size_t>(config.windows.size()),
-           .has_mixtral_names = true}};
-}
-
-DecoderConfig DecoderConfig::load(const std::string& directory) {
-  return Architecture::load(directory).config;
-}
-
-std::vector<std::string> lora_targets(const DecoderConfig& config) {
-  if (form_of(config) == Form::fused) return {"qkv_proj", "o_proj", "gate_up_proj", "down_proj"};
+std::vector<std::string> lora_targets(const Architecture& config) {
+  if (config.fuses_projections) return {"qkv_proj", "o_proj", "gate_up_proj", "down_proj"};
   if (config.experts > 0) return {"q_proj", "k_proj", "v_proj", "o_proj"};
   return {"q_proj", "k_proj", "v_proj", "o_proj", "gate_proj", "up_proj", "down_proj"};
 }

@@ -148,27 +148,27 @@ std::string weights_path(const std::string& directory) {
 }
 
 WeightMap map_weights(const std::string& directory, const Architecture& architecture) {
-  const DecoderConfig& config = architecture.config;
   std::string path = weights_path(directory);
   WeightMap weights = to_decoder_names(train::detail::map_safetensors(path), architecture);
   const std::string head = std::string(kOutputLayer) + ".weight";
   const std::string embedding = std::string(kEmbedding) + ".weight";
-  if (config.ties_embeddings && weights.contains(head)) {
+  if (architecture.ties_embeddings && weights.contains(head)) {
     bool has_both = !weights.emplace(embedding, weights.at(head)).second;
     if (has_both && !train::MappedWeights(weights).are_equal(head, embedding, DType::f32))
       throw_invalid("{}: tie_word_embeddings is true, but {} differs from {}; set it to false in config.json",
                     directory, head, embedding);
     weights.erase(head);
   }
-  std::int64_t stored_tokens = DecoderConfig::load(directory).vocab_size;
+  std::int64_t stored_tokens = Architecture::load(directory).vocab_size;
   for (const std::string& name : {embedding, head}) {
     auto found = weights.find(name);
     if (found == weights.end()) continue;
-    if (found->second.shape != std::vector{stored_tokens, config.hidden_size})
+    if (found->second.shape != std::vector{stored_tokens, architecture.hidden_size})
       throw_invalid(fmt::format("{}: {} must have the shape [{}, {}] of config.json, got [{}]", directory,
-                                name, stored_tokens, config.hidden_size,
+                                name, stored_tokens, architecture.hidden_size,
                                 fmt::join(found->second.shape, ", ")));
-    if (config.vocab_size > stored_tokens) add_mean_rows(found->second, config.vocab_size - stored_tokens);
+    if (architecture.vocab_size > stored_tokens)
+      add_mean_rows(found->second, architecture.vocab_size - stored_tokens);
   }
   return weights;
 }

@@ -45,8 +45,6 @@ struct BaseModel {
   Json version;      // It changes whenever the weights or the architecture do.
   Json lineage;
   std::string tokenizer = directory;  // The directory of the tokenizer with which the run trains.
-
-  const DecoderConfig& decoder() const { return architecture.config; }
 };
 
 // A version of the registry is copied into the output directory.

@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <numeric>
 
-#include "troupe/decoder_config.h"
+#include "troupe/architecture.h"
 
 namespace troupe::finetune {
 
-std::string find_layout_problem(const DecoderConfig& config, const train::ParallelLayout& layout,
+std::string find_layout_problem(const Architecture& config, const train::ParallelLayout& layout,
                                 const DecoderPlan& plan) {
   for (auto [name, size] : {std::pair("num_key_value_heads", config.kv_heads),
                             {"intermediate_size", config.intermediate_size},
@@ -40,7 +40,7 @@ std::string find_layout_problem(const DecoderConfig& config, const train::Parall
   return {};
 }
 
-std::vector<std::int64_t> first_layers_of_stages(const DecoderConfig& config,
+std::vector<std::int64_t> first_layers_of_stages(const Architecture& config,
                                                  const train::ParallelLayout& layout,
                                                  const DecoderPlan& plan) {
   if (plan.layers_per_stage.empty()) return train::split_evenly(config.layers, layout.stages());

@@ -9,16 +9,12 @@
 
 namespace troupe::finetune {
 
-// `plain` needs no DecoderVariant, and `fused` is one with fuses_projections.
-enum class Form : std::uint8_t { plain, varied, fused };
-
 struct Family {
   const char* model_type;
   const char* model_class;
   const char* defaults;  // A JSON object with the values that transformers assumes for absent keys.
   // Sets what differs from Llama without biases. The sizes have been read, and each layer has the first RoPE.
-  void (*describe)(const ConfigKeys& keys, DecoderConfig& config, detail::DecoderVariant& variant);
-  Form form = Form::varied;
+  void (*describe)(const ConfigKeys& keys, Architecture& config);
   // Whether its class in transformers can rotate a part of each head, and can change the RoPE with the
   // length.
   bool supports_partial_rope = false;

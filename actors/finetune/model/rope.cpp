@@ -8,7 +8,7 @@ namespace troupe::finetune {
 namespace {
 
 // Grattafiori et al., 2024: only the long wavelengths are stretched.
-void scale_like_llama3(const ConfigKeys& keys, double context, detail::Rope& rope) {
+void scale_like_llama3(const ConfigKeys& keys, double context, Rope& rope) {
   double factor = keys.number("factor");
   double low = keys.number("low_freq_factor");
   double high = keys.number("high_freq_factor");
@@ -20,8 +20,7 @@ void scale_like_llama3(const ConfigKeys& keys, double context, detail::Rope& rop
 }
 
 // Peng et al., 2023.
-void scale_like_yarn(const ConfigKeys& keys, double theta, double context, double factor,
-                     detail::Rope& rope) {
+void scale_like_yarn(const ConfigKeys& keys, double theta, double context, double factor, Rope& rope) {
   for (const char* key : {"mscale", "mscale_all_dim"}) keys.require_default(key, nullptr);
   rope.amplitude = keys.number("attention_factor", factor <= 1 ? 1 : 0.1 * std::log(factor) + 1);
   auto size = static_cast<double>(2 * rope.frequencies.size());
@@ -40,7 +39,7 @@ void scale_like_yarn(const ConfigKeys& keys, double theta, double context, doubl
   }
 }
 
-void scale_like_longrope(const ConfigKeys& keys, double context, double factor, detail::Rope& rope) {
+void scale_like_longrope(const ConfigKeys& keys, double context, double factor, Rope& rope) {
   auto divided_by = [&](const char* key) {
     std::vector<float> frequencies = rope.frequencies;
     const Json factors = keys.object.value(key, Json());
@@ -60,7 +59,7 @@ void scale_like_longrope(const ConfigKeys& keys, double context, double factor, 
 
 }  // namespace
 
-detail::Rope read_rope(const ConfigKeys& keys, const ConfigKeys& rope, DecoderConfig& config) {
+Rope read_rope(const ConfigKeys& keys, const ConfigKeys& rope, Architecture& config) {
   const char* share_key = "partial_rotary_factor";
   const ConfigKeys& with_share = rope.has(share_key) ? rope : keys;
   double share = with_share.number(share_key, 1);
@@ -68,7 +67,7 @@ detail::Rope read_rope(const ConfigKeys& keys, const ConfigKeys& rope, DecoderCo
   if (share > 1 || features % 2 != 0)
     with_share.fail(share_key, "a share that leaves an even number of features");
   double theta = rope.number("rope_theta", keys.number("rope_theta", 1e4));
-  detail::Rope result;
+  Rope result;
   for (std::int64_t i = 0; i < features; i += 2)
     result.frequencies.push_back(
         1 / std::pow(static_cast<float>(theta), static_cast<float>(i) / static_cast<float>(features)));

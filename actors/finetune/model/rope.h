@@ -8,6 +8,6 @@ namespace troupe::finetune {
 
 // `rope` has the keys of rope_parameters, and `keys` supplies those that it lacks. A scaling that extends
 // the context raises `config.max_positions`.
-detail::Rope read_rope(const ConfigKeys& keys, const ConfigKeys& rope, DecoderConfig& config);
+Rope read_rope(const ConfigKeys& keys, const ConfigKeys& rope, Architecture& config);
 
 }  // namespace troupe::finetune

@@ -13,8 +13,8 @@ struct FusedLayer {
   std::vector<std::int64_t> rows;
 };
 
-std::vector<FusedLayer> fused_layers(const DecoderConfig& config, const detail::DecoderVariant& variant) {
-  if (!variant.fuses_projections) return {};
+std::vector<FusedLayer> fused_layers(const Architecture& config) {
+  if (!config.fuses_projections) return {};
   std::int64_t keys = config.kv_heads * config.head_dim;
   return {{"qkv_proj", {"q_proj", "k_proj", "v_proj"}, {config.heads * config.head_dim, keys, keys}},
           {"gate_up_proj", {"gate_proj", "up_proj"}, {config.intermediate_size, config.intermediate_size}}};
@@ -37,8 +37,8 @@ std::string in_language_model(const std::string& name) {
 
 }  // namespace
 
-std::string detail::stored_projection(const DecoderVariant& variant, const std::string& name) {
-  for (const FusedLayer& layer : fused_layers({}, variant))
+std::string stored_projection(const Architecture& config, const std::string& name) {
+  for (const FusedLayer& layer : fused_layers(config))
     if (std::ranges::count(layer.parts, name) > 0) return layer.name;
   return name;
 }
@@ -48,7 +48,7 @@ bool is_for_images(const std::string& name) {
          name.find("multi_modal_projector.") != std::string::npos;
 }
 
-std::vector<std::string> token_layers(const DecoderConfig& config) {
+std::vector<std::string> token_layers(const Architecture& config) {
   if (config.ties_embeddings) return {kEmbedding};
   return {kEmbedding, kOutputLayer};
 }
@@ -57,7 +57,7 @@ WeightMap to_decoder_names(const WeightMap& stored, const Architecture& architec
   WeightMap parameters;
   for (const auto& [name, tensor] : stored)
     if (std::string own = in_language_model(name); !own.empty()) parameters[own] = tensor;
-  for (const FusedLayer& layer : fused_layers(architecture.config, architecture.variant)) {
+  for (const FusedLayer& layer : fused_layers(architecture)) {
     for (const auto& [name, tensor] : WeightMap(parameters)) {
       bool is_shared = name.ends_with(".lora_A");
       // A tensor of another size keeps its name, so the trainer reports it.
@@ -76,7 +76,7 @@ WeightMap to_decoder_names(const WeightMap& stored, const Architecture& architec
 
 WeightMap to_stored_names(const WeightMap& parameters, const Architecture& architecture) {
   WeightMap stored = parameters;
-  for (const FusedLayer& layer : fused_layers(architecture.config, architecture.variant)) {
+  for (const FusedLayer& layer : fused_layers(architecture)) {
     for (const auto& entry : parameters) {
       std::optional<std::string> fused = in_layer(entry.first, layer.parts[0], layer.name);
       if (!fused) continue;

@@ -11,11 +11,11 @@ using train::detail::WeightMap;
 
 inline constexpr const char* kEmbedding = "model.embed_tokens";
 inline constexpr const char* kOutputLayer = "lm_head";
-// The parameter of these two layers that has the rows of DecoderVariant::trained_tokens.
+// The parameter of these two layers that has the rows of Architecture::trained_tokens.
 inline constexpr const char* kTrainedRows = ".trained_rows";
 
 // Returns the layers with a row for each token. The last one computes the logits.
-std::vector<std::string> token_layers(const DecoderConfig& config);
+std::vector<std::string> token_layers(const Architecture& config);
 
 bool is_for_images(const std::string& name);
 

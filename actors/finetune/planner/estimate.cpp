@@ -20,7 +20,7 @@ constexpr double kUnfusedAttentionSlowdown = 2;
 
 // Numbers of parameters and features, as doubles because of their products.
 struct Dimensions {
-  explicit Dimensions(const DecoderConfig& decoder)
+  explicit Dimensions(const Architecture& decoder)
       : hidden(static_cast<double>(decoder.hidden_size)),
         inner(static_cast<double>(decoder.intermediate_size)),
         queries(static_cast<double>(decoder.heads * decoder.head_dim)),
@@ -235,7 +235,7 @@ class RankModel {
     double share = head_share_ * (is_ring ? 1 / context_ : std::ceil(heads / context_) / heads);
     double flops = (strategy_.activation_checkpointing ? 16 : 12) * pairs_ * size_.queries * share;
     // FlashAttention takes neither f32 nor the soft cap of Gemma 2.
-    bool is_fused = !is_ring && workload_.precision != Precision::f32 && !workload_.caps_attention;
+    bool is_fused = !is_ring && workload_.precision != Precision::f32 && workload_.decoder.attention_cap == 0;
     if (is_fused || hardware_.is_cpu)
       return hardware_.attention_slowdown * product_seconds(flops, workload_.precision);
     return kUnfusedAttentionSlowdown * product_seconds(flops, Precision::f32);
@@ -296,10 +296,8 @@ class RankModel {
 }  // namespace
 
 Workload workload_of(const Config& config, const Architecture& architecture, std::int64_t row_tokens) {
-  const auto& [decoder, variant] = architecture;
-  Workload workload{decoder,           config.lora, config.precision,
-                    config.batch_size, row_tokens,  variant.attention_cap > 0};
-  if (workload.lora) resolve_targets(*workload.lora, decoder);
+  Workload workload{architecture, config.lora, config.precision, config.batch_size, row_tokens};
+  if (workload.lora) resolve_targets(*workload.lora, architecture);
   return workload;
 }
 
@@ -349,14 +347,14 @@ double model_state_bytes(double parameters, std::uint32_t ranks, std::uint32_t z
   return parameters * (replicated + (16 - replicated) / ranks);
 }
 
-double count_parameters(const DecoderConfig& decoder) {
+double count_parameters(const Architecture& decoder) {
   Dimensions size(decoder);
   double layer =
       size.attention() + size.hidden * (size.experts + 2) + std::max(size.experts, 1.0) * size.network();
   return size.layers * layer + size.hidden + (decoder.ties_embeddings ? 1 : 2) * size.embedding();
 }
 
-double conventional_flops_per_token(const DecoderConfig& decoder, std::int64_t row_tokens) {
+double conventional_flops_per_token(const Architecture& decoder, std::int64_t row_tokens) {
   Dimensions size(decoder);
   double keys = 0;
   for (std::int64_t window : decoder.windows)
@@ -364,7 +362,7 @@ double conventional_flops_per_token(const DecoderConfig& decoder, std::int64_t r
   return 6 * (size.layers * size.active_per_layer() + size.embedding()) + 12 * size.queries * keys;
 }
 
-double count_flops(const DecoderConfig& config, bool has_frozen_weights,
+double count_flops(const Architecture& config, bool has_frozen_weights,
                    const std::vector<std::int64_t>& lengths, std::int64_t targets) {
   Dimensions size(config);
   double products = size.embedding() * static_cast<double>(targets);

@@ -10,12 +10,11 @@
 namespace troupe::finetune {
 
 struct Workload {
-  DecoderConfig decoder;
+  Architecture decoder;
   std::optional<LoraConfig> lora = {};  // It must list its targets.
   Precision precision = Precision::f32;
   std::uint32_t batch_size = 1;
   std::int64_t row_tokens = 1;  // Each row counts as one document, and all of its tokens as targets.
-  bool caps_attention = false;
 };
 
 // The settings that the planner chooses.
@@ -52,9 +51,9 @@ Estimate estimate(const Workload& workload, const Strategy& strategy, const Hard
 // Returns the bytes of weights, gradients and Adam's state on each rank (Rajbhandari et al., 2020).
 double model_state_bytes(double parameters, std::uint32_t ranks, std::uint32_t zero_stage,
                          Precision precision);
-double count_parameters(const DecoderConfig& decoder);
+double count_parameters(const Architecture& decoder);
 // The convention of torchtitan, which ignores that attention is causal: 6 per active parameter outside of the
 // input embedding, plus 12 x layers x attention width x tokens, where a window limits the tokens.
-double conventional_flops_per_token(const DecoderConfig& decoder, std::int64_t row_tokens);
+double conventional_flops_per_token(const Architecture& decoder, std::int64_t row_tokens);
 
 }  // namespace troupe::finetune

@@ -8,6 +8,7 @@
 #include "actors/data/cache/pinned_datasets.h"
 #include "actors/data/records/source_sections.h"
 #include "actors/data/records/tokenize_setup.h"
+#include "actors/finetune/pipeline_keys.h"
 #include "actors/support/checked.h"
 #include "actors/train/report/announce.h"
 #include "core/blobs/hash.h"
@@ -21,7 +22,7 @@ constexpr std::uint64_t kMaxRecordsByDefault = 1000;
 constexpr double kDefaultValidationFraction = 0.05;
 
 struct RowReader {
-  const DecoderConfig& decoder;
+  const Architecture& decoder;
   const RunTokenizer& tokenizer;
 };
 
@@ -69,7 +70,7 @@ void note_tokens(const data::TrainingBatch& row, std::size_t used, const RunToke
 
 // Reads all rows once, so that a row that the model cannot take fails before the training.
 void check_and_digest(Dataset& dataset, const RowReader& reader) {
-  const DecoderConfig& decoder = reader.decoder;
+  const Architecture& decoder = reader.decoder;
   const data::Prepared& rows = dataset.rows;
   troupe::Hash hash;
   Endings endings;
@@ -202,19 +203,31 @@ data::ReadOptions tolerant(data::ReadOptions options) {
   return options.bad_records_path("").max_dropped_fraction(1);
 }
 
-data::Records read_training_records(const DataConfig& config, const FurtherSettings& further,
-                                    const data::ChangeReadOptions& change) {
-  if (further.file.empty()) return data::read_records(config.files, change({}));
-  return data::read_source({further.source, further.file, "data"}, change);
+// Returns the section `data` as a pipeline file with these inputs would have it.
+settings::YamlNode source_with_input(const DataConfig& config, const std::vector<std::string>& files) {
+  using settings::YamlNode;
+  YamlNode source = config.pipeline->source;
+  YamlNode input{.kind = YamlNode::Kind::list, .text = {}, .line = source.line, .items = {}, .pairs = {}};
+  for (const std::string& file : files)
+    input.items.push_back({YamlNode::Kind::scalar, file, true, source.line, {}, {}});
+  source.at("input") = input;
+  return source;
+}
+
+data::Records read_training_records(const DataConfig& config, const data::ChangeReadOptions& change) {
+  if (!config.pipeline) return data::read_records(config.files, change({}));
+  const detail::PipelineKeys& keys = *config.pipeline;
+  settings::YamlNode source =
+      keys.written.contains("mix") ? keys.source : source_with_input(config, config.files);
+  return data::read_source({source, keys.file, "data"}, change);
 }
 
 // They are read and changed like the training files.
-data::Records read_validation_records(const DataConfig& config, const FurtherSettings& further) {
-  if (further.file.empty()) return data::read_records(config.validation_files, with_drop_limit(config, {}));
-  settings::YamlNode source = further.source;
+data::Records read_validation_records(const DataConfig& config) {
+  if (!config.pipeline) return data::read_records(config.validation_files, with_drop_limit(config, {}));
+  settings::YamlNode source = source_with_input(config, config.validation_files);
   for (const char* key : {"mix", "config", "split"}) source.at(key) = {};
-  source.at("input") = settings::YamlNode(source.at("validation_files"));
-  return data::read_source({source, further.file, "data"},
+  return data::read_source({source, config.pipeline->file, "data"},
                            [](data::ReadOptions options) { return options.bad_records_path(""); });
 }
 
@@ -225,8 +238,8 @@ bool has_records(const data::Records& records, std::uint64_t min) {
 }
 
 // The split goes by a hash of each record, so a smaller fraction is still a uniform sample.
-double default_fraction(const DataConfig& config, const FurtherSettings& further) {
-  data::Records quiet = read_training_records(config, further, [](data::ReadOptions options) {
+double default_fraction(const DataConfig& config) {
+  data::Records quiet = read_training_records(config, [](data::ReadOptions options) {
     return tolerant(std::move(options)).on_progress([](const data::Report&) {});
   });
   double fraction = kDefaultValidationFraction;
@@ -251,44 +264,47 @@ double default_fraction(const DataConfig& config, const FurtherSettings& further
   return 0;
 }
 
-HoldOut choose_hold_out(const DataConfig& config, const FurtherSettings& further,
-                        const DataHistory& history) {
+std::optional<data::SplitOptions> validation_split(const DataConfig& config) {
+  return config.pipeline ? config.pipeline->validation : std::nullopt;
+}
+
+HoldOut choose_hold_out(const DataConfig& config, const DataHistory& history) {
   if (!config.validation_files.empty()) return {};
-  if (further.validation) return {further.validation->validation_fraction};
+  if (auto split = validation_split(config)) return {split->validation_fraction};
   if (config.validation_fraction) return {*config.validation_fraction};
-  return history.hold_out ? *history.hold_out : HoldOut{default_fraction(config, further)};
+  return history.hold_out ? *history.hold_out : HoldOut{default_fraction(config)};
 }
 
 // Returns the training records, and the validation records if there are any.
-std::vector<data::NamedRecords> read_run_splits(const DataConfig& config, const FurtherSettings& further,
-                                                const HoldOut& hold_out) {
-  data::Records records = read_training_records(config, further, std::bind_front(with_drop_limit, config));
+std::vector<data::NamedRecords> read_run_splits(const DataConfig& config, const HoldOut& hold_out) {
+  data::Records records = read_training_records(config, std::bind_front(with_drop_limit, config));
   std::vector<data::NamedRecords> splits = {{"train", records}};
   if (hold_out.fraction > 0) {
     data::RecordSplits sides =
-        records.split(further.validation.value_or(data::SplitOptions{hold_out.fraction}));
+        records.split(validation_split(config).value_or(data::SplitOptions{hold_out.fraction}));
     splits = {{"train", sides.train}, {"validation", sides.validation}};
   } else if (!config.validation_files.empty()) {
-    splits.push_back({"validation", read_validation_records(config, further)});
+    splits.push_back({"validation", read_validation_records(config)});
   }
-  if (further.file.empty()) return splits;
-  return data::apply_decontaminate(std::move(splits), {further.source, further.file, "data"});
+  if (!config.pipeline) return splits;
+  return data::apply_decontaminate(std::move(splits),
+                                   {config.pipeline->source, config.pipeline->file, "data"});
 }
 
 }  // namespace
 
-Datasets prepare_datasets(const DataConfig& config, const FurtherSettings& further, const BaseModel& base,
-                          const RunTokenizer& tokenizer, const DataHistory& history) {
-  RowReader reader{base.decoder(), tokenizer};
+Datasets prepare_datasets(const DataConfig& config, const BaseModel& base, const RunTokenizer& tokenizer,
+                          const DataHistory& history) {
+  RowReader reader{base.architecture, tokenizer};
   if (!config.prepared.empty()) return open_prepared(config.prepared, base, reader);
-  data::TokenizeSettings settings = further.tokenize;
+  data::TokenizeSettings settings = config.pipeline ? config.pipeline->tokenize : data::TokenizeSettings();
   data::TokenizeOptions& options = settings.options = tokenize_options(settings.options, config, base);
   if (settings.date.empty()) settings.date = history.date;
   auto tokenize = [&](const data::Records& records, const Json& source) {
     return describe_rows(settings.apply(records).prepare(), source, reader);
   };
-  HoldOut hold_out = choose_hold_out(config, further, history);
-  std::vector<data::NamedRecords> splits = read_run_splits(config, further, hold_out);
+  HoldOut hold_out = choose_hold_out(config, history);
+  std::vector<data::NamedRecords> splits = read_run_splits(config, hold_out);
   Json source = describe_files(config.files);
   if (hold_out.fraction > 0) source["validation_fraction"] = hold_out.fraction;
   Datasets datasets{tokenize(splits[0].records, source), std::nullopt, hold_out};
@@ -306,7 +322,7 @@ Datasets prepare_datasets(const DataConfig& config, const FurtherSettings& furth
   options.loss_on_all_tokens = false;
   options.packing = data::Packing::none;
   try {
-    data::Records first = read_training_records(config, further, tolerant).take(kMaxRecordsByDefault);
+    data::Records first = read_training_records(config, tolerant).take(kMaxRecordsByDefault);
     datasets.train.stop_tokens = datasets.with_masks.emplace(tokenize(first, source)).stop_tokens;
   } catch (const InvalidArgument& error) {
     train::announce(fmt::format("warning: cannot find the token that ends a turn: {}", error.what()));

@@ -6,7 +6,6 @@
 #include <optional>
 #include <set>
 
-#include "actors/finetune/further_settings.h"
 #include "actors/finetune/run/run_tokenizer.h"
 #include "troupe/data.h"
 
@@ -43,7 +42,7 @@ struct DataHistory {
   std::optional<HoldOut> hold_out = {};
 };
 
-Datasets prepare_datasets(const DataConfig& config, const FurtherSettings& further, const BaseModel& base,
-                          const RunTokenizer& tokenizer, const DataHistory& history);
+Datasets prepare_datasets(const DataConfig& config, const BaseModel& base, const RunTokenizer& tokenizer,
+                          const DataHistory& history);
 
 }  // namespace troupe::finetune

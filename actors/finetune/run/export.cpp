@@ -95,9 +95,9 @@ WeightMap map_checkpoint(const train::Manifest& manifest) {
 }
 
 void merge_trained_rows(const Architecture& architecture, WeightMap& weights) {
-  const std::vector<std::int64_t>& tokens = architecture.variant.trained_tokens;
+  const std::vector<std::int64_t>& tokens = architecture.trained_tokens;
   if (tokens.empty()) return;
-  for (const std::string& layer : token_layers(architecture.config)) {
+  for (const std::string& layer : token_layers(architecture)) {
     MappedTensor frozen = std::exchange(weights.at(layer + ".weight"), {});
     MappedTensor& merged = weights.at(layer + ".weight");
     for (std::size_t i = 0; i <= tokens.size(); ++i) {
@@ -131,10 +131,9 @@ void write_whole_model(const ExportSource& source, const train::Manifest& manife
   Json settings = read_text_config(source.base.directory);
   settings["dtype"] = type_name;
   settings["torch_dtype"] = settings["dtype"];  // transformers 4 reads this name.
-  settings["vocab_size"] = source.architecture.config.vocab_size;
+  settings["vocab_size"] = source.architecture.vocab_size;
   if (settings["architectures"].is_null())
-    settings["architectures"] =
-        Json::array({find_family(source.architecture.config.model_type)->model_class});
+    settings["architectures"] = Json::array({find_family(source.architecture.model_type)->model_class});
   settings.erase("auto_map");
   add_stop_tokens(source.stop_tokens, settings);
   write_json_file(to / "config.json", settings);

@@ -99,6 +99,8 @@ Config plan_launch(Config config, const Architecture& architecture, const Datase
       has_file ? "" : "; it assumed typical speeds, because parallel.cluster is not set"));
   best.strategy.parallel.cpus = parallel.cpus;
   best.strategy.parallel.gpus = parallel.gpus;
+  best.strategy.parallel.spreads = parallel.spreads;
+  best.strategy.parallel.bucket_size = parallel.bucket_size;
   parallel = best.strategy.parallel;
   config.gradient_accumulation = best.strategy.gradient_accumulation;
   config.activation_checkpointing = best.strategy.activation_checkpointing;

@@ -5,8 +5,7 @@
 
 namespace troupe::finetune {
 
-ParallelConfig choose_rank_resources(ParallelConfig wanted, const std::vector<NodeCapacity>& nodes,
-                                     std::uint32_t max_ranks) {
+ParallelConfig choose_rank_resources(ParallelConfig wanted, const std::vector<NodeCapacity>& nodes) {
   constexpr double kMaxCpusBesideGpu = 4;
   bool has_gpus = std::ranges::any_of(nodes, [](const NodeCapacity& node) { return node.gpus > 0; });
   double gpus = wanted.gpus.value_or(has_gpus ? 1 : 0);
@@ -23,7 +22,7 @@ ParallelConfig choose_rank_resources(ParallelConfig wanted, const std::vector<No
   };
   double cpus = 1;
   while ((gpus == 0 || cpus < kMaxCpusBesideGpu) &&
-         fits(cpus + 1, &NodeCapacity::free_cpus, std::max(wanted.ranks, max_ranks)))
+         fits(cpus + 1, &NodeCapacity::free_cpus, std::max(wanted.ranks, wanted.max_ranks)))
     ++cpus;
   // Ranks share a CPU only if they could never have one each.
   for (double share : {1.0, 0.5, 0.25, 0.125, 0.0625}) {

@@ -12,7 +12,6 @@ struct NodeCapacity {
 };
 
 // Returns `wanted` with both `cpus` and `gpus` set. The ranks leave CPUs for up to `max_ranks` elastic ranks.
-ParallelConfig choose_rank_resources(ParallelConfig wanted, const std::vector<NodeCapacity>& nodes,
-                                     std::uint32_t max_ranks = 0);
+ParallelConfig choose_rank_resources(ParallelConfig wanted, const std::vector<NodeCapacity>& nodes);
 
 }  // namespace troupe::finetune

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <fstream>
 
+#include "actors/finetune/config.h"
 #include "actors/finetune/run/reporter.h"
 #include "actors/support/checked.h"
 #include "actors/train/checkpoint/checkpoints.h"
@@ -15,16 +16,15 @@ namespace {
 
 namespace fs = std::filesystem;
 
-train::Manifest choose_checkpoint(const fs::path& output, const RunOptions& options,
-                                  std::uint64_t last_step) {
-  train::Checkpoints checkpoints(checkpoints_of(output));
-  if (options.exports_best) {
+train::Manifest choose_checkpoint(const Config& config, std::uint64_t last_step) {
+  train::Checkpoints checkpoints(checkpoints_of(config.output));
+  if (config.exports_best) {
     if (std::optional<train::Manifest> best = checkpoints.best()) return *best;
-    throw_invalid("{} has no best checkpoint, because no validation loss was finite", output.string());
+    throw_invalid("{} has no best checkpoint, because no validation loss was finite", config.output);
   }
   for (const train::Checkpoints::Entry& entry : checkpoints.list())
     if (entry.step == last_step) return train::Manifest::parse(checkpoints.blobs().read(entry.blob));
-  throw_invalid("{} has no checkpoint of step {}", output.string(), last_step);
+  throw_invalid("{} has no checkpoint of step {}", config.output, last_step);
 }
 
 // The run may have begun without keeping its best checkpoint.
@@ -47,23 +47,23 @@ void warn_unless_best(const fs::path& output, std::uint64_t step, double loss) {
 
 }  // namespace
 
-Json write_results(const ExportSource& source, const RunOptions& options, const train::Result& trained,
+Json write_results(const ExportSource& source, const train::Result& trained,
                    std::optional<double> base_loss) {
-  fs::path output = source.config.output;
-  train::Manifest manifest = choose_checkpoint(output, options, trained.step);
+  const Config& config = source.config;
+  fs::path output = config.output;
+  train::Manifest manifest = choose_checkpoint(config, trained.step);
   Json results = {
       {"step", trained.step}, {"loss", trained.loss}, {"skipped_batches", trained.skipped_batches}};
-  const train::Metrics& evaluation = options.exports_best ? manifest.evaluation : trained.evaluation;
+  const train::Metrics& evaluation = config.exports_best ? manifest.evaluation : trained.evaluation;
   results.update(describe_validation(
       evaluation.empty() ? std::nullopt : std::optional(evaluation.front().second), base_loss));
-  if (options.exports_best) {
+  if (config.exports_best) {
     results["best_step"] = manifest.step;
     warn_unless_best(output, manifest.step, evaluation.at(0).second);
   }
   fs::remove(output / "result.json");
-  if (source.config.lora)
-    export_checkpoint(source, manifest, ExportKind::adapter, output / "adapter", results);
-  if (options.merges) {
+  if (config.lora) export_checkpoint(source, manifest, ExportKind::adapter, output / "adapter", results);
+  if (writes_whole_model(config)) {
     export_checkpoint(source, manifest, ExportKind::model, output / "model", results);
   } else {
     results["merged"] = false;
@@ -90,7 +90,7 @@ void warn_unless_export_stops(const ExportSource& source) {
   }
 }
 
-Result to_result(const Config& config, const RunOptions& options, const Json& results) {
+Result to_result(const Config& config, const Json& results) {
   auto number = [&](const char* key) -> std::optional<double> {
     if (!results.contains(key)) return std::nullopt;
     return results[key].is_number() ? results[key].get<double>() : std::nan("");
@@ -101,7 +101,7 @@ Result to_result(const Config& config, const RunOptions& options, const Json& re
           number("val_loss"),
           number("base_val_loss"),
           results.at("restarts"),
-          options.merges ? output / "model" : "",
+          writes_whole_model(config) ? output / "model" : "",
           config.lora ? output / "adapter" : ""};
 }
 

@@ -8,11 +8,10 @@
 namespace troupe::finetune {
 
 // Returns the contents of result.json, which is written last.
-Json write_results(const ExportSource& source, const RunOptions& options, const train::Result& trained,
-                   std::optional<double> base_loss);
+Json write_results(const ExportSource& source, const train::Result& trained, std::optional<double> base_loss);
 // For a run that was exported earlier, perhaps by a release that kept the base model's stop tokens.
 void warn_unless_export_stops(const ExportSource& source);
-Result to_result(const Config& config, const RunOptions& options, const Json& results);
+Result to_result(const Config& config, const Json& results);
 // Returns, for example, "the model is in run/model".
 std::string describe_results(const Result& result, const Json& results);
 

@@ -9,6 +9,7 @@
 #include "actors/data/bridge/python_worker.h"
 #include "actors/finetune/config.h"
 #include "actors/finetune/model/families.h"
+#include "actors/finetune/pipeline_keys.h"
 #include "actors/finetune/run/launch_plan.h"
 #include "actors/finetune/run/rank_resources.h"
 #include "actors/finetune/run/remote_output.h"
@@ -21,6 +22,7 @@
 #include "actors/train/policy/batches.h"
 #include "actors/train/report/announce.h"
 #include "core/blobs/hash.h"
+#include "core/config/home.h"
 #include "core/os/process.h"
 #include "runtime/device/device_driver.h"
 #include "runtime/group/gpu_inventory.h"
@@ -34,12 +36,11 @@ namespace fs = std::filesystem;
 
 using train::divide_up;
 
-ParallelConfig resources_on_cluster(const ParallelConfig& wanted, std::uint32_t max_ranks,
-                                    const detail::Backend& backend) {
+ParallelConfig resources_on_cluster(const ParallelConfig& wanted, const detail::Backend& backend) {
   std::vector<NodeCapacity> capacities;
   for (const NodeDescription& node : schedulable_nodes())
     capacities.push_back({node.total.amount("cpu"), node.free.amount("cpu"), node.total.amount("gpu")});
-  ParallelConfig chosen = choose_rank_resources(wanted, capacities, max_ranks);
+  ParallelConfig chosen = choose_rank_resources(wanted, capacities);
   if (chosen.gpus > 0 && !is_built_with_gpu_support())
     throw_invalid("the ranks would use GPUs, but {}, or set parallel.gpus to 0", why_no_device_driver());
   if (chosen.gpus > 0 && !backend.has_cuda)
@@ -57,23 +58,40 @@ std::optional<std::uint64_t> step_to_pause_at() {
   return step > 0 ? std::optional(step) : std::nullopt;
 }
 
-train::Trainer make_trainer(const ExportSource& source, const RunOptions& options,
-                            const FurtherSettings& further, const WeightMap& weights, std::uint64_t steps) {
+void set_parallelism(const ParallelConfig& parallel, train::Trainer& trainer) {
+  trainer.ranks(parallel.ranks, parallel.max_ranks)
+      .cpus(parallel.cpus.value_or(1))
+      .gpus(parallel.gpus.value_or(0));
+  trainer.zero_stage(parallel.zero).parallel(parallel.layout);
+  if (parallel.hybrid_sharding) trainer.hybrid_sharding(*parallel.hybrid_sharding);
+  if (parallel.spreads) trainer.spread();
+  if (parallel.bucket_size) trainer.bucket_size(*parallel.bucket_size);
+}
+
+void set_recovery(const Config& config, train::Trainer& trainer) {
+  trainer.keep_checkpoints(config.keep_checkpoints).peer_checkpoint_every(config.peer_checkpoint_every);
+  trainer.rollback_on_loss_spike(config.rollback_on_loss_spike).save_frozen_weights(!config.lora);
+  if (config.checkpoint_every > 0) trainer.checkpoint_every(config.checkpoint_every);
+  if (config.checkpoint_interval) trainer.checkpoint_every(*config.checkpoint_interval);
+  if (config.step_timeout) trainer.step_timeout(*config.step_timeout);
+  if (config.replace_straggler_after) trainer.replace_straggler_after(*config.replace_straggler_after);
+  if (config.stall_alert_after) trainer.stall_alert_after(*config.stall_alert_after);
+}
+
+train::Trainer make_trainer(const ExportSource& source, const WeightMap& weights, std::uint64_t steps) {
   const Config& config = source.config;
   const BaseModel& base = source.base;
   const OptimizerConfig& optimizer = config.optimizer;
-  train::Trainer trainer = further.trainer;
-  trainer.ranks(config.parallel.ranks, further.max_ranks)
-      .cpus(config.parallel.cpus.value_or(1))
-      .gpus(config.parallel.gpus.value_or(0));
-  trainer.zero_stage(config.parallel.zero).activation_checkpointing(config.activation_checkpointing);
-  trainer.parallel(config.parallel.layout);
-  trainer.require_topology(config.topology.required).peer_checkpoint_every(config.peer_checkpoint_every);
+  train::Trainer trainer;
+  set_parallelism(config.parallel, trainer);
+  set_recovery(config, trainer);
+  trainer.activation_checkpointing(config.activation_checkpointing)
+      .require_topology(config.topology.required);
   trainer.prefer_topology(config.topology.preferred, std::chrono::milliseconds(config.topology.wait_ms));
   if (std::optional<train::LocalSgd> sites = config.local_sgd) {
     Json settings = describe_config(config);
-    Json version = Json::array({base.version, settings["initialize"], settings["lora"]});
-    for (const Json& value : describe_additions(source, options))
+    Json version = Json::array({base.version, settings["initialize"], describe_lora(config)});
+    for (const Json& value : describe_additions(source))
       if (!value.is_null()) version.push_back(value);
     sites->model_version = version.dump();
     trainer.local_sgd(*sites);
@@ -81,41 +99,36 @@ train::Trainer make_trainer(const ExportSource& source, const RunOptions& option
   trainer.batch_size(config.batch_size).gradient_accumulation(config.gradient_accumulation).seed(config.seed);
   trainer.adamw(peak_learning_rate(config), optimizer.weight_decay).betas(optimizer.beta1, optimizer.beta2);
   trainer.epsilon(optimizer.epsilon).clip_grad_norm(optimizer.max_grad_norm);
-  if (further.sgd_momentum)
-    trainer.sgd(peak_learning_rate(config), *further.sgd_momentum, optimizer.weight_decay);
-  trainer.lr_schedule([config, further, steps](std::uint64_t step, std::uint64_t) {
-    return learning_rate_at(config, further, step, steps);
-  });
-  trainer.keep_checkpoints(config.keep_checkpoints).return_parameters(false);
-  if (auto pause = step_to_pause_at(); pause || further.fractional_epochs > 0) {
+  if (optimizer.name == train::Settings::Optimizer::sgd)
+    trainer.sgd(peak_learning_rate(config), optimizer.momentum, optimizer.weight_decay);
+  for (const train::ParameterGroup& group : optimizer.parameter_groups) trainer.parameter_group(group);
+  trainer.lr_schedule(
+      [config, steps](std::uint64_t step, std::uint64_t) { return learning_rate_at(config, step, steps); });
+  trainer.log_every(config.log_every).return_parameters(false);
+  if (auto pause = step_to_pause_at(); pause || config.epochs != std::floor(config.epochs)) {
     trainer.steps(std::min(pause.value_or(steps), steps));
   } else {
-    trainer.steps(config.steps).epochs(config.epochs).drop_last(further.drops_last);
+    trainer.steps(config.steps)
+        .epochs(static_cast<std::uint64_t>(config.epochs))
+        .drop_last(config.drops_last);
   }
-  if (config.checkpoint_every > 0) trainer.checkpoint_every(config.checkpoint_every);
   if (config.precision == Precision::bf16) trainer.mixed_precision(train::MixedPrecision::bf16);
   if (config.precision == Precision::fp16) trainer.mixed_precision(train::MixedPrecision::fp16);
   if (!config.starts_from_random_weights) trainer.initial_weights(weights_path(base.directory));
-  trainer.extensions() = {[weights](const std::string&) { return weights; },
-                          "the weights do not match config.json",
-                          !config.lora,
-                          {}};
-  if (options.exports_best) trainer.keep_best_checkpoint("val_loss", train::MetricGoal::minimize);
+  trainer.map_initial_weights(weights, "the weights do not match config.json");
+  if (config.exports_best) trainer.keep_best_checkpoint("val_loss", train::MetricGoal::minimize);
   if (config.lora)
-    return options.adapter.empty() ? trainer.new_parameters({"*.lora_A", "*.lora_B"}) : trainer;
+    return config.lora->adapter.empty() ? trainer.new_parameters({"*.lora_A", "*.lora_B"}) : trainer;
   train::ParameterGroup without_decay{{"*norm.weight"}, 1, 0.0};
-  if (base.decoder().qkv_bias || base.decoder().mlp_bias) without_decay.patterns.emplace_back("*.bias");
+  if (base.architecture.qkv_bias || base.architecture.mlp_bias) without_decay.patterns.emplace_back("*.bias");
   return trainer.parameter_group(without_decay);
 }
 
 // This is recorded before the training, during which the code may change.
-Json describe_stage(const Config& config, const RunOptions& options, const FurtherSettings& further,
-                    const detail::Backend& backend) {
+Json describe_stage(const Config& config, const detail::Backend& backend) {
   Json request = {{"directory", fs::absolute(config.code_directory).string()}};
   Json environment = data::PythonWorker::shared().call("describe_environment", request).fields;
   Json stage = {{"settings", describe_config(config)}};
-  stage["settings"].merge_patch(describe_options(options));
-  stage["settings"].merge_patch(further.written);
   stage["code"] = {{"program", own_executable()}, {"sha256", checked(hash_of_file("/proc/self/exe"))}};
   if (!environment["git"].is_null()) stage["code"]["git"] = environment["git"];
   stage["device"] = config.parallel.gpus > 0 ? "gpu" : "cpu";
@@ -157,7 +170,7 @@ std::int64_t tokens_per_rank(const Config& config, const Dataset& rows) {
 
 detail::ModelSpec make_spec(const Config& config, const Architecture& architecture, const Datasets& datasets,
                             const Samples& samples) {
-  return {architecture.config,
+  return {architecture,
           config.lora,
           config.starts_from_random_weights,
           config.parallel.gpus > 0,
@@ -168,15 +181,13 @@ detail::ModelSpec make_spec(const Config& config, const Architecture& architectu
           decoder_plan_of(config),
           tokens_per_rank(config, datasets.train),
           config.activation_checkpointing,
-          architecture.variant,
           samples.plan()};
 }
 
-BaseModel open_base_model(Config config, const RunOptions& options, const std::string& eos,
-                          const RunDirectory& directory) {
+BaseModel open_base_model(Config config, const RunDirectory& directory) {
   config.revision = directory.hub_revision(config);
   BaseModel base = locate_base_model(config);
-  if (auto problem = find_layout_problem(base.decoder(), config.parallel.layout, decoder_plan_of(config));
+  if (auto problem = find_layout_problem(base.architecture, config.parallel.layout, decoder_plan_of(config));
       !problem.empty())
     throw_invalid(problem);
   if (!config.starts_from_random_weights)
@@ -189,12 +200,13 @@ BaseModel open_base_model(Config config, const RunOptions& options, const std::s
     train::announce(
         "warning: the model's output_router_logits adds no load balancing loss here; set "
         "router_aux_loss_coef in the training file");
-  base.tokenizer = choose_tokenizer(config, options, base, eos);
+  base.tokenizer =
+      choose_tokenizer(config, base, config.data.pipeline ? config.data.pipeline->tokenize.eos : "");
   return base;
 }
 
-void check_datasets(const Datasets& datasets, const RunOptions& options) {
-  if (options.exports_best && !datasets.validation)
+void check_datasets(const Datasets& datasets, const Config& config) {
+  if (config.exports_best && !datasets.validation)
     throw_invalid(
         "result must be last for a run without validation, got best; set data.validation_files or "
         "data.validation_fraction");
@@ -239,42 +251,50 @@ std::optional<RemoteOutput> open_remote_output(const Config& config, const std::
   return remote;
 }
 
-Result run_stages(Config config, const RunOptions& options, const FurtherSettings& further,
-                  const detail::Backend& backend) {
-  if (auto problem = find_problem(config, options)) throw_invalid(problem->message);
+// If the output is in S3, returns its URL, and replaces it with a local working directory.
+std::string take_output_url(Config& config) {
+  if (!config.output.starts_with("s3://")) return "";
+  std::string url = config.output.substr(0, config.output.find_last_not_of('/') + 1);
+  config.output = fs::path(checked(home())) / "runs" / hash_of(url).substr(0, 16);
+  return url;
+}
+
+Result run_stages(Config config, const detail::Backend& backend) {
+  if (auto problem = find_problem(config)) throw_invalid(problem->message);
+  const std::string output_url = take_output_url(config);
   config.output = fs::absolute(config.output).lexically_normal();
-  RunDirectory directory(config, options, further.checkpoint_dir);
-  std::optional<RemoteOutput> remote = open_remote_output(config, further.output_url, directory.resumes());
-  BaseModel base = open_base_model(config, options, further.tokenize.eos, directory);
-  if (config.lora) resolve_targets(*config.lora, base.decoder());
-  if (!config.parallel.is_automatic)
-    config.parallel = resources_on_cluster(config.parallel, further.max_ranks, backend);
+  RunDirectory directory(config, output_url.empty() ? config.checkpoint_dir : output_url + "/checkpoints");
+  std::optional<RemoteOutput> remote = open_remote_output(config, output_url, directory.resumes());
+  BaseModel base = open_base_model(config, directory);
+  if (config.lora) resolve_targets(*config.lora, base.architecture);
+  if (!config.parallel.is_automatic) config.parallel = resources_on_cluster(config.parallel, backend);
   RunTokenizer tokenizer(base.tokenizer);
-  Datasets datasets = prepare_datasets(config.data, further, base, tokenizer, directory.data_history());
-  check_datasets(datasets, options);
-  auto [architecture, weights] = choose_starting_point(config, options, base, tokenizer, datasets);
+  Datasets datasets = prepare_datasets(config.data, base, tokenizer, directory.data_history());
+  check_datasets(datasets, config);
+  auto [architecture, weights] = choose_starting_point(config, base, tokenizer, datasets);
   config = plan_launch(config, architecture, datasets.train);
-  config.parallel = resources_on_cluster(config.parallel, further.max_ranks, backend);
+  config.parallel = resources_on_cluster(config.parallel, backend);
   std::uint64_t rows = datasets.train.rows.rows();
-  std::uint64_t steps = count_steps(config, further, rows);
+  std::uint64_t steps = count_steps(config, rows);
   std::uint64_t last_step = std::min(step_to_pause_at().value_or(steps), steps);
-  Samples samples(datasets, architecture.config, last_step == steps ? options.samples : 0);
+  Samples samples(datasets, architecture, last_step == steps ? config.samples : 0);
   detail::ModelSpec spec = make_spec(config, architecture, datasets, samples);
-  Json stage = describe_stage(config, options, further, backend);
+  Json stage = describe_stage(config, backend);
+  if (remote) stage["settings"]["output"] = output_url;
   std::string first_row = describe_first_row(datasets.train, tokenizer);
   data::PythonWorker::shared().stop();
   ExportSource source{config, base, architecture, samples.plan().stop_tokens,
                       describe_origin(config, base, datasets)};
-  directory.begin(source, options, datasets, stage, last_step);
+  directory.begin(source, datasets, stage, last_step);
 
-  Reporter reporter(config, steps, further.writes_tensorboard);
+  Reporter reporter(config, steps, config.writes_tensorboard);
   auto upload = [&] {
     if (!remote) return;
-    reporter.print("uploading the results to " + further.output_url);
+    reporter.print("uploading the results to " + output_url);
     remote->upload();
   };
-  if (std::optional<Json> earlier = directory.result_of_step(last_step, options)) {
-    Result result = to_result(config, options, *earlier);
+  if (std::optional<Json> earlier = directory.result_of_step(last_step, config)) {
+    Result result = to_result(config, *earlier);
     warn_unless_export_stops(source);
     if (result.val_loss)
       reporter.repeat_evaluation(earlier->value("best_step", result.step), *result.val_loss,
@@ -286,7 +306,7 @@ Result run_stages(Config config, const RunOptions& options, const FurtherSetting
   }
   reporter.print(first_row);
   announce_start(config, steps, rows, reporter);
-  train::Trainer trainer = make_trainer(source, options, further, weights, steps);
+  train::Trainer trainer = make_trainer(source, weights, steps);
   trainer.checkpoint_dir(directory.checkpoints());
   report_progress(trainer, reporter, directory);
   if (datasets.validation)
@@ -294,11 +314,11 @@ Result run_stages(Config config, const RunOptions& options, const FurtherSetting
         .evaluate_at_start();
   train::detail::TokenLists generated;
   if (!samples.plan().prompts.empty())
-    trainer.extensions().on_samples = [&](const train::detail::TokenLists& lists) { generated = lists; };
+    trainer.on_samples([&](const train::detail::TokenLists& lists) { generated = lists; });
   train::Result trained = backend.train(trainer, spec);
-  Json results = write_results(source, options, trained, directory.base_val_loss());
+  Json results = write_results(source, trained, directory.base_val_loss());
   if (!generated.empty()) reporter.print(samples.describe(generated, tokenizer));
-  Result result = to_result(config, options, results);
+  Result result = to_result(config, results);
   upload();
   reporter.print("finished: " + describe_results(result, results));
   return result;
@@ -306,17 +326,15 @@ Result run_stages(Config config, const RunOptions& options, const FurtherSetting
 
 }  // namespace
 
-Result detail::run(const Config& config, const Backend& backend, const RunOptions& options) {
-  return run_stages(config, options, {}, backend);
-}
+Result detail::run(const Config& config, const Backend& backend) { return run_stages(config, backend); }
 
 Result detail::run_file(const std::string& file, const std::vector<std::string>& overrides, bool overwrite,
                         const Backend& backend) {
   bool has_gpus = std::ranges::any_of(
       schedulable_nodes(), [](const NodeDescription& node) { return node.total.amount("gpu") > 0; });
-  auto [config, options, further] = read_whole_file(file, overrides, has_gpus);
+  Config config = read_config(file, overrides, has_gpus);
   config.overwrite = overwrite;
-  return run_stages(config, options, further, backend);
+  return run_stages(config, backend);
 }
 
 }  // namespace troupe::finetune

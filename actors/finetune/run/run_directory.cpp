@@ -55,12 +55,13 @@ std::string recorded_revision(const Json& state, const std::string& model) {
 }
 
 // Returns the values that a resume must not change.
-Json fixed_settings(const ExportSource& source, const RunOptions& options, const Datasets& datasets) {
+Json fixed_settings(const ExportSource& source, const Datasets& datasets) {
   Json fixed = {{"base model", source.base.version},
                 {"training data", datasets.train.digest},
                 {"validation data", datasets.validation ? Json(datasets.validation->digest) : Json()}};
-  fixed.update(describe_additions(source, options));
-  const Json settings = describe_config(source.config);
+  fixed.update(describe_additions(source));
+  Json settings = describe_config(source.config);
+  settings["lora"] = describe_lora(source.config);
   for (const char* name : {"initialize", "lora", "precision", "seed"}) fixed[name] = settings.at(name);
   return fixed;
 }
@@ -75,14 +76,15 @@ void add_stages(const Json& history, Json& lineage) {
 
 }  // namespace
 
-RunDirectory::RunDirectory(const Config& config, const RunOptions& options, std::string checkpoint_dir)
+RunDirectory::RunDirectory(const Config& config, std::string checkpoint_dir)
     : path_(config.output),
       checkpoint_dir_(std::move(checkpoint_dir)),
       overwrites_(config.overwrite),
       data_history_{fmt::format("{:%Y-%m-%d}", fmt::localtime(std::time(nullptr)))} {
   for (const char* name : kProducts) {
     std::string product = fs::weakly_canonical(path_ / name).string() + "/";
-    for (auto [kind, input] : {std::pair("base model", config.model), {"initial adapter", options.adapter}}) {
+    for (auto [kind, input] :
+         {std::pair("base model", config.model), {"initial adapter", initial_adapter(config)}}) {
       if (fs::exists(input) && (fs::canonical(input).string() + "/").starts_with(product))
         throw_invalid("the run would replace its {} {}; choose another output", kind, input);
     }
@@ -187,8 +189,10 @@ void RunDirectory::check_resumable(const Json& fixed, const Json& settings, std:
         "{} has a run with the batch_size {}, which cannot change with epochs; set steps instead, {}",
         path_.string(), last.at("batch_size").dump(), kHowToStartOver);
   if (first_step_ < steps) return;
+  // The same settings may have been recorded in another form, such as with a key that has its default.
+  const Json recorded = describe_config(read_recorded_settings(last, path_ / "run.json"));
   for (const char* name : {"optimizer", "batch_size"}) {
-    const Json& before = last.at(name);
+    const Json& before = recorded.at(name);
     if (before != settings.at(name))
       throw_invalid("{} has a finished run whose {} differs: it was {}, and is now {}; {}", path_.string(),
                     name, before.dump(), settings.at(name).dump(), kHowToStartOver);
@@ -227,9 +231,9 @@ void RunDirectory::record_stage(const Json& stage, std::uint64_t steps) {
   }
 }
 
-void RunDirectory::begin(ExportSource& source, const RunOptions& options, const Datasets& datasets,
-                         const Json& stage, std::uint64_t steps) {
-  Json fixed = fixed_settings(source, options, datasets);
+void RunDirectory::begin(ExportSource& source, const Datasets& datasets, const Json& stage,
+                         std::uint64_t steps) {
+  Json fixed = fixed_settings(source, datasets);
   if (first_step_ > 0) {
     adopt_corrected_rows(fixed, stage.at("settings"), datasets.train.rows.rows());
     check_resumable(fixed, stage.at("settings"), steps);
@@ -250,7 +254,7 @@ void RunDirectory::begin(ExportSource& source, const RunOptions& options, const 
   state_["export"] = {
       {"tokenizer",
        has_own_tokenizer ? Json(fs::path(source.base.tokenizer).lexically_relative(path_).string()) : Json()},
-      {"vocab_size", source.architecture.config.vocab_size},
+      {"vocab_size", source.architecture.vocab_size},
       {"stop_tokens", source.stop_tokens},
       {"lineage", source.lineage}};
   add_stages(state_["history"], source.lineage);
@@ -260,14 +264,14 @@ void RunDirectory::begin(ExportSource& source, const RunOptions& options, const 
   fs::rename(path_ / "checkpoints", path_ / kEarlierCheckpoints);
 }
 
-std::optional<Json> RunDirectory::result_of_step(std::uint64_t step, const RunOptions& options) const {
+std::optional<Json> RunDirectory::result_of_step(std::uint64_t step, const Config& config) const {
   bool has_adapter = state_.at("fixed").at("lora").is_null() || fs::exists(path_ / "adapter");
   if (step != first_step_ || !fs::exists(path_ / "result.json") ||
-      (options.merges && !fs::exists(path_ / "model")) || !has_adapter)
+      (writes_whole_model(config) && !fs::exists(path_ / "model")) || !has_adapter)
     return std::nullopt;
   Json result = read_json_object(path_ / "result.json");
-  bool is_current = result["step"] == step && result.contains("best_step") == options.exports_best &&
-                    (!options.merges || result.value("merged", true));
+  bool is_current = result["step"] == step && result.contains("best_step") == config.exports_best &&
+                    (!writes_whole_model(config) || result.value("merged", true));
   return is_current ? std::optional<Json>(std::in_place, result) : std::nullopt;
 }
 
@@ -281,11 +285,11 @@ void RunDirectory::set_base_val_loss(double loss) {
   save();
 }
 
-Json describe_additions(const ExportSource& source, const RunOptions& options) {
-  const std::vector<std::int64_t>& tokens = source.architecture.variant.trained_tokens;
-  return {{"adapter", options.adapter.empty()
-                          ? Json()
-                          : Json(checked(hash_of_file(fs::path(options.adapter) / kAdapterWeights)))},
+Json describe_additions(const ExportSource& source) {
+  const std::vector<std::int64_t>& tokens = source.architecture.trained_tokens;
+  std::string adapter = initial_adapter(source.config);
+  return {{"adapter",
+           adapter.empty() ? Json() : Json(checked(hash_of_file(fs::path(adapter) / kAdapterWeights)))},
           {"list of trained tokens", tokens.empty() ? Json() : Json(tokens)}};
 }
 
@@ -312,7 +316,7 @@ ExportSource read_export_source(const std::string& directory, const std::string&
     const Json& recorded = state["export"];
     if (!recorded.at("tokenizer").is_null())
       source.base.tokenizer = path / recorded["tokenizer"].get<std::string>();
-    source.architecture.config.vocab_size = recorded.at("vocab_size");
+    source.architecture.vocab_size = recorded.at("vocab_size");
     recorded.at("stop_tokens").get_to(source.stop_tokens);
     source.lineage = recorded.at("lineage");
   } else {
@@ -321,7 +325,7 @@ ExportSource read_export_source(const std::string& directory, const std::string&
         "start it once more to record those of its rows");
   }
   if (const Json tokens = state["fixed"].value("list of trained tokens", Json()); !tokens.is_null())
-    tokens.get_to(source.architecture.variant.trained_tokens);
+    tokens.get_to(source.architecture.trained_tokens);
   add_stages(state["history"], source.lineage);
   return source;
 }

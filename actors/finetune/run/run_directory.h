@@ -20,7 +20,7 @@ namespace troupe::finetune {
 
 class RunDirectory {
  public:
-  RunDirectory(const Config& config, const RunOptions& options, std::string checkpoint_dir);
+  RunDirectory(const Config& config, std::string checkpoint_dir);
   ~RunDirectory();
 
   std::string checkpoints() const;  // Their directory or URL.
@@ -31,11 +31,10 @@ class RunDirectory {
 
   // Starts or resumes a run that ends after `steps`. `stage` has the settings, code and libraries with which
   // the remaining steps are trained. It adds the stages to the source's lineage.
-  void begin(ExportSource& source, const RunOptions& options, const Datasets& datasets, const Json& stage,
-             std::uint64_t steps);
+  void begin(ExportSource& source, const Datasets& datasets, const Json& stage, std::uint64_t steps);
   void commit();
-  // Returns result.json if the run has already been exported at this step, and with these options.
-  std::optional<Json> result_of_step(std::uint64_t step, const RunOptions& options) const;
+  // Returns result.json if the run has already been exported at this step, and as the settings ask.
+  std::optional<Json> result_of_step(std::uint64_t step, const Config& config) const;
 
   std::optional<double> base_val_loss() const;
   void set_base_val_loss(double loss);
@@ -59,7 +58,7 @@ class RunDirectory {
 
 // Returns what the model has besides the base model: the hash of its initial adapter, and its trained tokens.
 // Each may be null.
-Json describe_additions(const ExportSource& source, const RunOptions& options);
+Json describe_additions(const ExportSource& source);
 
 // Reads a run for an export while it may still train. `model` replaces the recorded location of the base
 // model unless it is empty.

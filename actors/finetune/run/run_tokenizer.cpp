@@ -1,6 +1,7 @@
 #include "actors/finetune/run/run_tokenizer.h"
 
 #include "actors/data/bridge/python_worker.h"
+#include "actors/finetune/config.h"
 #include "actors/support/checked.h"
 
 namespace troupe::finetune {
@@ -32,18 +33,17 @@ std::vector<std::string> RunTokenizer::decode(const train::detail::TokenLists& l
   return call_python("decode_model", request_, {{"ids", lists}}).at("texts");
 }
 
-std::string choose_tokenizer(const Config& config, const RunOptions& options, const BaseModel& base,
-                             const std::string& eos) {
+std::string choose_tokenizer(const Config& config, const BaseModel& base, const std::string& eos) {
   namespace fs = std::filesystem;
-  bool is_from_adapter =
-      !options.adapter.empty() && fs::exists(fs::path(options.adapter) / "tokenizer_config.json");
-  if (!is_from_adapter && options.add_tokens.empty()) return base.directory;
-  return call_python("save_tokenizer", {{"tokenizer", is_from_adapter ? fs::absolute(options.adapter).string()
-                                                                      : base.directory},
-                                        {"tokens", options.add_tokens},
-                                        {"chat_template", config.data.chat_template},
-                                        {"eos", eos},
-                                        {"parent", (fs::path(config.output) / "base").string()}})
+  std::string adapter = initial_adapter(config);
+  bool is_from_adapter = !adapter.empty() && fs::exists(fs::path(adapter) / "tokenizer_config.json");
+  if (!is_from_adapter && config.add_tokens.empty()) return base.directory;
+  return call_python("save_tokenizer",
+                     {{"tokenizer", is_from_adapter ? fs::absolute(adapter).string() : base.directory},
+                      {"tokens", config.add_tokens},
+                      {"chat_template", config.data.chat_template},
+                      {"eos", eos},
+                      {"parent", (fs::path(config.output) / "base").string()}})
       .at("directory");
 }
 

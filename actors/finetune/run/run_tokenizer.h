@@ -28,7 +28,6 @@ class RunTokenizer {
 
 // Returns the directory of the tokenizer to train with. That of an adapter, and one with added tokens, is
 // saved in OUTPUT/base. An added token is special only if it is `eos` or occurs in the chat template.
-std::string choose_tokenizer(const Config& config, const RunOptions& options, const BaseModel& base,
-                             const std::string& eos);
+std::string choose_tokenizer(const Config& config, const BaseModel& base, const std::string& eos);
 
 }  // namespace troupe::finetune

@@ -67,7 +67,7 @@ std::string describe_first_row(const Dataset& dataset, const RunTokenizer& token
          (count > kMaxParts ? fmt::format("\n  and {} more parts", count - kMaxParts) : "");
 }
 
-Samples::Samples(const Datasets& datasets, const DecoderConfig& decoder, std::uint32_t count) {
+Samples::Samples(const Datasets& datasets, const Architecture& decoder, std::uint32_t count) {
   constexpr std::int64_t kMaxNewTokens = 64;
   constexpr std::int64_t kTokensOfTextPrompt = 16;
   const Dataset& dataset = datasets.with_masks   ? *datasets.with_masks

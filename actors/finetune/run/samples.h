@@ -13,7 +13,7 @@ std::string describe_first_row(const Dataset& dataset, const RunTokenizer& token
 class Samples {
  public:
   // Takes up to `count` prompts from the validation rows, or from the training rows if there are none.
-  Samples(const Datasets& datasets, const DecoderConfig& decoder, std::uint32_t count);
+  Samples(const Datasets& datasets, const Architecture& decoder, std::uint32_t count);
 
   const detail::SamplePlan& plan() const { return plan_; }
   // It ends with a warning if no answer has stopped, although some reached twice their reference length.

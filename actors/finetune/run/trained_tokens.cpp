@@ -64,7 +64,7 @@ void warn_about_untrained(const TokenSet& untrained, const Dataset& rows, const 
                   fmt::join(names, ", "), names.size() == 1 ? "it" : "them"));
 }
 
-void check_adapter(const LoraConfig& wanted, LoraConfig stored, const DecoderConfig& decoder) {
+void check_adapter(const LoraConfig& wanted, LoraConfig stored, const Architecture& decoder) {
   resolve_targets(stored, decoder);
   auto describe = [](const LoraConfig& lora) {
     return fmt::format("the rank {}, the alpha {:g} and the targets {}", lora.rank, lora.alpha_or_default(),
@@ -110,8 +110,7 @@ void check_adapter_weights(const std::string& directory, const WeightMap& matric
                            const StartingPoint& start) {
   for (const auto& [name, weight] : start.weights) {
     std::string layer = name.substr(0, name.rfind('.'));
-    std::string target =
-        detail::stored_projection(start.architecture.variant, layer.substr(layer.rfind('.') + 1));
+    std::string target = stored_projection(start.architecture, layer.substr(layer.rfind('.') + 1));
     if (weight.shape.size() != 2 || std::ranges::count(lora.targets, target) == 0) continue;
     for (const auto& [part, shape] : {std::pair(layer + ".lora_A", std::vector{lora.rank, weight.shape[1]}),
                                       {layer + ".lora_B", {weight.shape[0], lora.rank}}}) {
@@ -126,18 +125,19 @@ void check_adapter_weights(const std::string& directory, const WeightMap& matric
 
 }  // namespace
 
-StartingPoint choose_starting_point(const Config& config, const RunOptions& options, const BaseModel& base,
+StartingPoint choose_starting_point(const Config& config, const BaseModel& base,
                                     const RunTokenizer& tokenizer, const Datasets& datasets) {
-  Adapter adapter = options.adapter.empty() ? Adapter() : read_adapter(options.adapter);
+  const LoraConfig lora = config.lora.value_or(LoraConfig());
+  Adapter adapter = lora.adapter.empty() ? Adapter() : read_adapter(lora.adapter);
   TokenSet trained;
-  for (const std::string& token : options.add_tokens) trained.insert(tokenizer.id_of(token, "add_tokens"));
-  for (const std::string& token : options.train_tokens)
+  for (const std::string& token : config.add_tokens) trained.insert(tokenizer.id_of(token, "add_tokens"));
+  for (const std::string& token : lora.train_tokens)
     trained.insert(tokenizer.id_of(token, "lora.train_tokens"));
   for (const auto& layer : adapter.token_rows)
     for (const auto& row : layer.second) trained.insert(row.first);
 
   StartingPoint start{base.architecture};
-  DecoderConfig& decoder = start.architecture.config;
+  Architecture& decoder = start.architecture;
   std::int64_t max_token =
       std::max({datasets.train.max_token, datasets.validation ? datasets.validation->max_token : 0,
                 trained.empty() ? 0 : *trained.rbegin()});
@@ -158,13 +158,13 @@ StartingPoint choose_starting_point(const Config& config, const RunOptions& opti
     if (!weights.contains(layer + ".weight"))
       throw_invalid("{} lacks the tensor {}.weight", base.directory, layer);
   TokenSet untrained = find_untrained(weights.at(layers.back() + ".weight"), datasets.train.added_tokens);
-  if (options.trains_untrained_tokens) {
+  if (lora.trains_untrained_tokens) {
     trained.merge(untrained);
     trained.insert(datasets.train.stop_tokens.begin(), datasets.train.stop_tokens.end());
   }
   std::erase_if(untrained, [&](std::int64_t token) { return trained.contains(token); });
   warn_about_untrained(untrained, datasets.train, tokenizer);
-  start.architecture.variant.trained_tokens.assign(trained.begin(), trained.end());
+  start.architecture.trained_tokens.assign(trained.begin(), trained.end());
   for (const std::string& layer : layers) {
     const auto& from_adapter = adapter.token_rows[layer];
     for (std::int64_t token : trained)
@@ -173,15 +173,15 @@ StartingPoint choose_starting_point(const Config& config, const RunOptions& opti
                              ? from_adapter.at(token)
                              : train::map_rows(weights.at(layer + ".weight"), token, 1));
   }
-  if (options.adapter.empty()) return start;
+  if (lora.adapter.empty()) return start;
   check_adapter(*config.lora, adapter.lora, decoder);
-  check_adapter_origin(options.adapter, adapter, base);
+  check_adapter_origin(lora.adapter, adapter, base);
   if (adapter.adapts_images)
     train::announce(
         "warning: lora.adapter also adapts the vision layers, but the new adapter has only the layers of the "
         "language model");
   WeightMap matrices = to_decoder_names(adapter.weights, start.architecture);
-  check_adapter_weights(options.adapter, matrices, *config.lora, start);
+  check_adapter_weights(lora.adapter, matrices, *config.lora, start);
   weights.merge(matrices);
   return start;
 }

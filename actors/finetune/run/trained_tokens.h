@@ -15,7 +15,7 @@ struct StartingPoint {
 };
 
 // Warns about each token in the loss that the run cannot learn.
-StartingPoint choose_starting_point(const Config& config, const RunOptions& options, const BaseModel& base,
+StartingPoint choose_starting_point(const Config& config, const BaseModel& base,
                                     const RunTokenizer& tokenizer, const Datasets& datasets);
 
 }  // namespace troupe::finetune

@@ -26,8 +26,6 @@ namespace troupe::finetune {
 
 class Decoder : public detail::DecoderPart {
  public:
-  explicit Decoder(const DecoderConfig& config, const DecoderOptions& options = {})
-      : Decoder(Architecture::of(config), options) {}
   explicit Decoder(const Architecture& architecture, const DecoderOptions& options = {})
       : DecoderPart(std::make_shared<const Architecture>(architecture), options) {
     auto body = add_part("model");
@@ -46,7 +44,7 @@ class Decoder : public detail::DecoderPart {
     head_ = config().ties_embeddings ? embedding_ : add_token_matrix(*this, "lm_head");
   }
 
-  const DecoderConfig& config() const { return DecoderPart::config(); }
+  const Architecture& config() const { return DecoderPart::config(); }
   // A TorchModel passes each of them to add_block().
   const std::vector<std::shared_ptr<detail::DecoderLayer>>& layers() const { return layers_; }
 
@@ -82,7 +80,7 @@ class Decoder : public detail::DecoderPart {
     check_lengths(lengths, tokens.size(0));
     detail::WithoutAutocast explicit_types;
     at::Tensor x = vocabulary().embed(embedding_, tokens.to(embedding().device()));
-    auto layout = std::make_shared<const detail::PackedLayout>(lengths, variant().ropes, x.options());
+    auto layout = std::make_shared<const detail::PackedLayout>(lengths, config().ropes, x.options());
     for (const auto& layer : layers_) x = std::get<0>(train::run_block(layer, x, layout));
     return normalize(x);
   }
@@ -111,12 +109,12 @@ class Decoder : public detail::DecoderPart {
   }
 
  private:
-  detail::Vocabulary vocabulary() const { return {architecture(), {}}; }
+  detail::Vocabulary vocabulary() const { return {config(), {}}; }
 
   detail::TokenMatrix add_token_matrix(DecoderPart& parent, const std::string& name) {
     auto part = parent.add_part(name);
     detail::TokenMatrix matrix{part->add_weight("weight", {config().vocab_size, config().hidden_size}), {}};
-    if (std::int64_t count = std::ssize(variant().trained_tokens); count > 0)
+    if (std::int64_t count = std::ssize(config().trained_tokens); count > 0)
       matrix.trained_rows = part->register_parameter(
           "trained_rows", at::zeros({count, config().hidden_size}, at::kFloat).to(options_.device));
     return matrix;

@@ -28,11 +28,8 @@ inline Backend linked_backend() {
 }  // namespace detail
 
 // Resumes from the checkpoints in the output directory, and prints the progress on standard output.
-inline Result run(const Config& config, const RunOptions& options) {
-  return detail::run(config, detail::linked_backend(), options);
-}
-inline Result run(const Config& config) { return run(config, RunOptions()); }
-// The same for a training file with any of its keys. For the overrides, see read_config().
+inline Result run(const Config& config) { return detail::run(config, detail::linked_backend()); }
+// The same for a training file. For the overrides, see read_config().
 inline Result run_file(const std::string& file, const std::vector<std::string>& overrides = {},
                        bool overwrite = false) {
   return detail::run_file(file, overrides, overwrite, detail::linked_backend());

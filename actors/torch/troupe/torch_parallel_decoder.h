@@ -58,7 +58,7 @@ class ParallelDecoder {
   }
 
  private:
-  detail::Vocabulary vocabulary() const { return {decoder_->architecture(), mesh_.tensor()}; }
+  detail::Vocabulary vocabulary() const { return {decoder_->config(), mesh_.tensor()}; }
 
   // The last stage returns `finish(hidden states, targets)` for this context rank's predictors.
   template <class Finish>
@@ -67,8 +67,8 @@ class ParallelDecoder {
     decoder_->check_lengths(batch.lengths, std::ssize(batch.tokens));
     detail::WithoutAutocast explicit_types;
     at::TensorOptions options = stage == 0 ? decoder_->embedding().options() : input.options();
-    auto sharded = std::make_shared<const detail::ShardedLayout>(batch, decoder_->variant().ropes, plan_,
-                                                                 mesh_, options);
+    auto sharded =
+        std::make_shared<const detail::ShardedLayout>(batch, decoder_->config().ropes, plan_, mesh_, options);
     std::shared_ptr<const detail::PackedLayout> layout = sharded;
     StageOutput output{input, {}};
     if (stage == 0)
@@ -99,7 +99,7 @@ class ParallelDecoder {
     }
     mesh_.assign_to_stage(decoder_->final_norm(), last);
     mesh_.assign_to_stage(decoder_->head(), last);
-    if (decoder_->variant().trained_tokens.empty()) return;
+    if (decoder_->config().trained_tokens.empty()) return;
     mesh_.assign_to_stage(decoder_->embedding_matrix().trained_rows, 0);
     mesh_.assign_to_stage(decoder_->head_matrix().trained_rows, last);
   }
@@ -107,7 +107,7 @@ class ParallelDecoder {
   // The first projections of each sublayer are column-parallel, and its last one is row-parallel. A key head
   // stays on one rank with its query heads.
   void place(const std::string& path, torch::nn::Module& module) {
-    const DecoderConfig& config = decoder_->config();
+    const Architecture& config = decoder_->config();
     std::string name = path.substr(path.rfind('.') + 1);
     if (path.find(".experts.") != std::string::npos && module.as<detail::FeedForward>() != nullptr)
       mesh_.assign_expert(module, std::stoll(name), config.experts);
@@ -115,7 +115,7 @@ class ParallelDecoder {
     if (name.starts_with("k_") || name.starts_with("v_")) unit = config.head_dim;
     if (name.starts_with("q_") || name.starts_with("o_"))
       unit = config.head_dim * config.heads / config.kv_heads;
-    if (name.ends_with("_norm") && decoder_->variant().query_key_norm == detail::QueryKeyNorm::all_heads)
+    if (name.ends_with("_norm") && decoder_->config().query_key_norm == QueryKeyNorm::all_heads)
       mesh_.shard(module.parameters().front(), 0, unit);
     auto* projection = module.as<detail::Projection>();
     if (projection == nullptr) return;

@@ -4,7 +4,7 @@
 #include <memory>
 
 #include "actors/train/checkpoint/tensor_source.h"
-#include "troupe/detail/train_extensions.h"
+#include "troupe/detail/weight_map.h"
 
 namespace troupe::train {
 

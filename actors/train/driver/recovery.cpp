@@ -157,9 +157,9 @@ std::optional<Cursor> Recovery::from_checkpoint(const Manifest& manifest, std::s
   }
   if (!missing.empty()) {
     // A run whose checkpoints leave out the frozen tensors reads them from its initial weights.
-    detail::WeightMap frozen = extensions_.saves_frozen_weights
+    detail::WeightMap frozen = settings_.saves_frozen_weights
                                    ? detail::WeightMap()
-                                   : extensions_.map_weights(settings_.initial_weights);
+                                   : callbacks_.map_weights(settings_.initial_weights);
     std::vector<std::string> unknown = missing;
     std::erase_if(unknown, [&](const std::string& name) { return frozen.contains(name); });
     if (!unknown.empty())
@@ -209,7 +209,7 @@ void Recovery::load_best(std::string& problem) {
 
 void Recovery::check_initial_weights(const detail::WeightMap& weights) const {
   const std::string& path = settings_.initial_weights;
-  const std::string& option = extensions_.mismatch_prefix;
+  const std::string& option = settings_.mismatch_prefix;
   MappedWeights reader(weights);
   TensorSource::Shapes unused = reader.shapes();
   std::vector<std::string> missing_parameters;
@@ -256,7 +256,7 @@ void Recovery::check_initial_weights(const detail::WeightMap& weights) const {
 Cursor Recovery::from_initial_values() {
   bool loads_weights = !settings_.initial_weights.empty();
   detail::WeightMap weights =
-      loads_weights ? extensions_.map_weights(settings_.initial_weights) : detail::WeightMap();
+      loads_weights ? callbacks_.map_weights(settings_.initial_weights) : detail::WeightMap();
   if (loads_weights && !has_restored_) check_initial_weights(weights);
   initialize();
   if (loads_weights) load_initial_weights(weights);

@@ -16,10 +16,10 @@ namespace troupe::train {
 
 class Recovery {
  public:
-  Recovery(const Settings& settings, const detail::Extensions& extensions, RankGroup& rank_group,
+  Recovery(const Settings& settings, const detail::Callbacks& callbacks, RankGroup& rank_group,
            CheckpointManager& checkpoint_manager, PeerCheckpoints& peers)
       : settings_(settings),
-        extensions_(extensions),
+        callbacks_(callbacks),
         rank_group_(rank_group),
         checkpoint_manager_(checkpoint_manager),
         peers_(peers) {}
@@ -46,7 +46,7 @@ class Recovery {
   std::vector<Report> adopt(const Cursor& cursor, Held held);
 
   const Settings& settings_;
-  const detail::Extensions& extensions_;
+  const detail::Callbacks& callbacks_;
   RankGroup& rank_group_;
   CheckpointManager& checkpoint_manager_;
   PeerCheckpoints& peers_;

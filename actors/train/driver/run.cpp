@@ -20,10 +20,9 @@ constexpr std::uint64_t kMaxScheduledSteps = 1000;  // The learning rates that o
 }  // namespace
 
 TrainingRun::TrainingRun(const detail::Recipe& recipe, const Settings& settings,
-                         const detail::Callbacks& callbacks, const detail::Extensions& extensions)
+                         const detail::Callbacks& callbacks)
     : settings_(settings),
       callbacks_(callbacks),
-      extensions_(extensions),
       checkpoint_manager_(settings, callbacks.lr_schedule != nullptr),
       tracker_{callbacks, MetricsLog(settings)},
       loop_(settings, steady_ms()),
@@ -31,7 +30,7 @@ TrainingRun::TrainingRun(const detail::Recipe& recipe, const Settings& settings,
       alerts_(settings_),
       rank_group_(recipe, settings),
       peers_(rank_group_),
-      recovery_(settings_, extensions_, rank_group_, checkpoint_manager_, peers_) {
+      recovery_(settings_, callbacks_, rank_group_, checkpoint_manager_, peers_) {
   if (!checkpoint_manager_.has_directory()) return;
   if (settings.local_sgd) exchange_.emplace(settings);
   on_preempt([notice = notice_](std::chrono::milliseconds left) { notice->wait(left); });
@@ -143,7 +142,7 @@ void TrainingRun::train() {
   notice_->may_exit = false;
   StepRequest request{range.until, loop_.steps(), kStepRangeMs, range.saves ? begin_checkpoint() : 0};
   request.dataset_size = rank_group_.samples();
-  request.saves_frozen_weights = extensions_.saves_frozen_weights;
+  request.saves_frozen_weights = settings_.saves_frozen_weights;
   if (callbacks_.lr_schedule) {
     request.until = std::min(request.until, loop_.step() + kMaxScheduledSteps);
     request.learning_rates = scheduled_rates(request.until);
@@ -185,7 +184,7 @@ bool TrainingRun::finish(Result& out) {
     }
     out.parameters = std::move(*copy).to_parameters();
   }
-  if (extensions_.on_samples && !is_lost) sample();
+  if (callbacks_.on_samples && !is_lost) sample();
   for (const RankView& rank : rank_group_.views()) out.restarts += rank.incarnation - 1;
   update_progress();
   show_progress();

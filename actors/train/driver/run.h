@@ -1,7 +1,7 @@
 // Runs one training to its end, from the first step or from the last checkpoint. run.cpp has the main loop,
 // run_checkpoints.cpp saves and exchanges the state, and run_reports.cpp reports steps and evaluations.
 //
-// Owner and thread: the caller of Trainer::run(). The callbacks and the extensions must outlive the object.
+// Owner and thread: the caller of Trainer::run(). The callbacks must outlive the object.
 #pragma once
 
 #include <memory>
@@ -21,8 +21,7 @@ namespace troupe::train {
 
 class TrainingRun {
  public:
-  TrainingRun(const detail::Recipe& recipe, const Settings& settings, const detail::Callbacks& callbacks,
-              const detail::Extensions& extensions);
+  TrainingRun(const detail::Recipe& recipe, const Settings& settings, const detail::Callbacks& callbacks);
   ~TrainingRun();
   // Blocks the calling thread. Errors: as Trainer::run().
   Result run();
@@ -57,7 +56,6 @@ class TrainingRun {
 
   Settings settings_;
   const detail::Callbacks& callbacks_;
-  const detail::Extensions& extensions_;
   CheckpointManager checkpoint_manager_;  // It comes first, to fail before the ranks wait for resources.
   ProgressTracker tracker_;
   TrainingLoop loop_;

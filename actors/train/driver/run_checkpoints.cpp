@@ -44,7 +44,7 @@ bool TrainingRun::save() {
     loop_.saved();  // It may delete chunks that this one would reuse.
   bool writes = checkpoint_manager_.has_directory() && !is_saved();
   StepRequest request{loop_.step(), loop_.steps(), 0, writes ? begin_checkpoint() : 0, true};
-  request.saves_frozen_weights = extensions_.saves_frozen_weights;
+  request.saves_frozen_weights = settings_.saves_frozen_weights;
   rank_group_.begin_training(request);
   if (!end_step_range(true, true)) return false;
   if (is_saved()) loop_.has_checkpoint(steady_ms());

@@ -132,7 +132,7 @@ void TrainingRun::sample() {
     problem = error.what();
   }
   if (problem.empty())
-    extensions_.on_samples(reports.front().generated);
+    callbacks_.on_samples(reports.front().generated);
   else
     announce("warning: cannot generate samples: " + problem);
 }

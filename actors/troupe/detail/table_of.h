@@ -3,6 +3,8 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdint>
+#include <limits>
 #include <span>
 #include <string>
 #include <string_view>
@@ -16,7 +18,6 @@
 #include "runtime/call/class_table.h"
 #include "runtime/call/interface.h"
 #include "troupe/actor.h"
-#include "troupe/detail/feature_table.h"
 #include "troupe/detail/method.h"
 #include "troupe/durable.h"
 
@@ -25,8 +26,53 @@ namespace troupe::detail {
 template <class T>
 using DescriptionOf = std::remove_const_t<decltype(actor<T>)>;
 
-template <class T>
-using FeatureTableOf = FeatureTable<T, typename FeaturesOf<typename DescriptionOf<T>::Listed>::List>;
+// The concurrency groups of a class. Group 0 has the methods that are in no other.
+template <class T, class Groups = typename DescriptionOf<T>::GroupList>
+struct GroupTable;
+
+template <class T, class... Groups>
+struct GroupTable<T, std::tuple<Groups...>> {
+  static constexpr bool kHasGroups = sizeof...(Groups) > 0;
+  static constexpr std::array<int, sizeof...(Groups) + 1> kLimits{actor<T>.concurrency, Groups::kLimit...};
+
+  template <auto M>
+  static constexpr std::uint16_t group_of() {
+    constexpr std::array<bool, sizeof...(Groups) + 1> contains{false, Groups::template contains<M>...};
+    for (std::size_t i = 0; i < contains.size(); ++i) {
+      if (contains[i]) return static_cast<std::uint16_t>(i);
+    }
+    return 0;
+  }
+
+  template <auto... M>
+  static constexpr void add_to(ClassTable& table, MethodList<M...>) {
+    static_assert((0 + ... + (group_of<M>() != 0 ? 1 : 0)) == (0 + ... + Groups::kSize),
+                  "each method of a concurrency_group<…>() must be in .methods<…>(), and in only one group");
+    if constexpr (kHasGroups) {
+      table.concurrency = std::numeric_limits<int>::max();
+      table.group_limits = kLimits;
+    }
+  }
+};
+
+// Takes the invocation, and waits until it has finished. Throws its failure.
+void run_start_hook(ActorCell& cell, Invocation* hook);
+
+template <class T, auto M>
+void start_with(ActorCell& cell, MethodTag<M>) {
+  using Traits = MethodTraits<decltype(M)>;
+  using Result = Outcome<typename Traits::Returned>;
+  static_assert(Traits::arity == 0 && std::is_void_v<typename Result::Value> && !Result::streams,
+                "the method of on_start<…>() must have no parameters, and return void, Future<void> or "
+                "Task<void>");
+  run_start_hook(cell, new InvocationOf<T, M>(typename Traits::Arguments()));
+}
+
+template <class T, class... Hooks>
+constexpr void add_start_hooks(ClassTable& table, std::tuple<Hooks...>) {
+  if constexpr (sizeof...(Hooks) > 0)
+    table.start = [](ActorCell& cell) { (start_with<T>(cell, Hooks{}), ...); };
+}
 
 // The ordinal of M in the class's list, or -1.
 template <auto M, auto... Listed>
@@ -223,7 +269,7 @@ constexpr bool check_durable() {
       "a durable actor's class needs void save(troupe::Writer&) const and void load(troupe::Reader&)");
   static_assert(all_at_once(typename DescriptionOf<T>::Listed{}),
                 "a method of a durable actor returns its result at once: no Future, Task or Generator");
-  static_assert(actor<T>.concurrency == 1 && !FeatureTableOf<T>::kHasGroups,
+  static_assert(actor<T>.concurrency == 1 && !GroupTable<T>::kHasGroups,
                 "a durable actor cannot be concurrent");
   return true;
 }
@@ -237,8 +283,8 @@ struct TableOf {
   template <auto... M>
   static constexpr std::array<MethodEntry, sizeof...(M) + 2> entries_of(MethodList<M...> list) {
     static_assert(listed_once(decltype(list){}), "a method is listed twice");
-    return {MethodEntry{&decode_invocation<T, M>, writes<decltype(M)>,
-                        FeatureTableOf<T>::template group_of<M>(), method_name<M>(), &method_type<M>}...,
+    return {MethodEntry{&decode_invocation<T, M>, writes<decltype(M)>, GroupTable<T>::template group_of<M>(),
+                        method_name<M>(), &method_type<M>}...,
             MethodEntry{&decode_exit_watch, false}, MethodEntry{&decode_ping, false}};
   }
   static constexpr ClassTable make_table() {
@@ -252,7 +298,8 @@ struct TableOf {
     }
     made.face = &face_of<T>;
     made.is_cluster_service = is_cluster_service<T>;
-    FeatureTableOf<T>::add_to(made, typename DescriptionOf<T>::Listed{});
+    GroupTable<T>::add_to(made, typename DescriptionOf<T>::Listed{});
+    add_start_hooks<T>(made, typename DescriptionOf<T>::StartHooks{});
     if constexpr (Savable<T>) {
       made.save = [](const void* object, Writer& to) { static_cast<const T*>(object)->save(to); };
       made.load = [](void* object, Reader& from) { static_cast<T*>(object)->load(from); };

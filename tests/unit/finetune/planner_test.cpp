@@ -8,8 +8,8 @@
 namespace troupe::finetune {
 namespace {
 
-DecoderConfig llama_8b() {
-  DecoderConfig decoder;
+Architecture llama_8b() {
+  Architecture decoder;
   decoder.model_type = "llama";
   decoder.vocab_size = 128256;
   decoder.hidden_size = 4096;
@@ -82,7 +82,7 @@ TEST(Planner, CountsTheWindowOfEachLayer) {
 TEST(Planner, TheAttentionOfGemma2IsNotFused) {
   Workload fused{llama_8b(), {}, Precision::bf16, 1, 8192};
   Workload capped = fused;
-  capped.caps_attention = true;
+  capped.decoder.attention_cap = 50;
   EXPECT_GT(estimate(capped, {}, h100_nodes(1)).step_seconds,
             2 * estimate(fused, {}, h100_nodes(1)).step_seconds);
 }

@@ -21,12 +21,12 @@ class FinetuneSettings : public ::testing::Test {
     write_text_file(directory + "/f.yaml", text);
     return read_config(directory + "/f.yaml", overrides);
   }
-  DecoderConfig load(const Json& changes) {
+  Architecture load(const Json& changes) {
     Json config = {{"model_type", "llama"},   {"vocab_size", 10},       {"hidden_size", 8},
                    {"intermediate_size", 16}, {"num_hidden_layers", 2}, {"num_attention_heads", 2}};
     config.update(changes);
     write_json_file(directory + "/config.json", config);
-    return DecoderConfig::load(directory);
+    return Architecture::load(directory);
   }
   static std::string error_of(const std::function<void()>& work) {
     try {
@@ -43,7 +43,7 @@ class FinetuneSettings : public ::testing::Test {
 
 TEST_F(FinetuneSettings, GpusDefaultToBf16UnlessARunHasBegunInF32) {
   auto on_gpus = [&](const std::vector<std::string>& overrides) {
-    return read_config_for_cluster(directory + "/f.yaml", overrides, true).precision;
+    return read_config(directory + "/f.yaml", overrides, true).precision;
   };
   EXPECT_EQ(read(kMinimal).precision, Precision::f32);
   EXPECT_EQ(read(kMinimal, {"parallel.gpus=1"}).precision, Precision::bf16);
@@ -68,7 +68,7 @@ TEST_F(FinetuneSettings, OverridesAddChangeAndRemoveKeys) {
       kMinimal, {"--optimizer.lr=1e-05", "lora.rank=4", "steps=None", "epochs=3", "lora.targets=[q_proj]"});
   EXPECT_EQ(config.optimizer.lr, 1e-5);
   EXPECT_EQ(config.steps, 0U);
-  EXPECT_EQ(config.epochs, 3U);
+  EXPECT_EQ(config.epochs, 3);
   EXPECT_EQ(describe_config(config)["lora"].dump(),
             R"({"rank":4,"alpha":8.0,"dropout":0.0,"targets":["q_proj"]})");
   EXPECT_FALSE(read(std::string(kMinimal) + "lora: {rank: 2}\n", {"lora="}).lora.has_value());
@@ -117,35 +117,38 @@ TEST_F(FinetuneSettings, UnsupportedModelsAreRejectedByName) {
   }
 }
 
-TEST_F(FinetuneSettings, WhatAReleasedTypeCannotHoldIsRefused) {
-  EXPECT_THAT(error_of([&] {
-                Architecture::of(load({{"model_type", "olmo2"}}));
-              }),
-              HasSubstr("use Architecture::load()"));
-  EXPECT_THAT(error_of([&] { read(kMinimal, {"result=best"}); }), HasSubstr("use read_training_file()"));
-  RunOptions options =
-      read_training_file(directory + "/f.yaml", {"result=best", "lora={train_tokens: [a, b], merge: false}"})
-          .options;
-  EXPECT_EQ(describe_options(options).dump(),
-            R"({"lora":{"train_tokens":["a","b"],"merge":false},"result":"best"})");
+TEST_F(FinetuneSettings, AnArchitectureHasTheOptionsOfItsFamily) {
+  EXPECT_EQ(load({{"model_type", "olmo2"}}).sublayer_norm, SublayerNorm::after);
+  EXPECT_THAT(lora_targets(load({{"model_type", "phi3"}, {"pad_token_id", 0}})),
+              ElementsAre("qkv_proj", "o_proj", "gate_up_proj", "down_proj"));
 }
 
-TEST_F(FinetuneSettings, FurtherKeysAreRecordedAndChecked) {
-  EXPECT_THAT(error_of([&] { read(kMinimal, {"data.loss=last_turn"}); }), HasSubstr("use run_file()"));
-  auto whole = [&](const std::vector<std::string>& overrides) {
-    return read_whole_file(directory + "/f.yaml", overrides);
-  };
-  WholeFile file = whole({"steps=", "epochs=1.5", "optimizer={lr: 1, warmup_ratio: 0.25, min_lr: 0.5}",
-                          "checkpoint_every=10m", "parallel.max_ranks=4", "data.overflow=drop"});
-  EXPECT_EQ(
-      file.further.written.dump(),
-      R"({"optimizer":{"warmup_ratio":0.25,"min_lr":0.5},"parallel":{"max_ranks":4},"data":{"overflow":"drop"},"epochs":1.5,"checkpoint_every":"10m"})");
-  EXPECT_EQ(count_steps(file.config, file.further, 33), 8U);
-  EXPECT_EQ(learning_rate_at(file.config, file.further, 1, 8), 0.5);
-  EXPECT_EQ(learning_rate_at(file.config, file.further, 5, 8), 0.75);
-  Json recorded = describe_config(file.config);
-  recorded.merge_patch(file.further.written);
-  EXPECT_EQ(read_recorded_settings(recorded, "run.json").epochs, 2U);
+TEST_F(FinetuneSettings, RecordedSettingsAreReadBackUnchanged) {
+  Config config = read(
+      kMinimal, {"result=best", "lora={targets: q_proj, train_tokens: [a, b], merge: false}",
+                 "data.loss=last_turn", "checkpoint_every=10m", "step_timeout=1.5s", "log_every=2",
+                 "optimizer={name: sgd, scale_lr_from_batch: 4, parameter_groups: [{patterns: '*.bias', "
+                 "weight_decay: 0}]}",
+                 "parallel={zero: 1, max_ranks: 4, hybrid_sharding: node, spread: true, bucket_size: 1MiB}"});
+  Json recorded = describe_config(config);
+  EXPECT_EQ(recorded["lora"]["train_tokens"].dump(), R"(["a","b"])");
+  EXPECT_EQ(recorded["data"]["loss"], "last_turn");
+  EXPECT_EQ(recorded["checkpoint_every"], "600s");
+  EXPECT_EQ(describe_lora(config).size(), 4U);
+  Config restored = read_recorded_settings(recorded, "run.json");
+  restored.data.files = config.data.files;
+  EXPECT_EQ(describe_config(restored).dump(), recorded.dump());
+}
+
+TEST_F(FinetuneSettings, FractionalEpochsAndWarmupRatiosAreRoundedUp) {
+  Config config =
+      read(kMinimal, {"steps=", "epochs=1.5", "optimizer={lr: 1, warmup_ratio: 0.25, min_lr: 0.5}"});
+  EXPECT_EQ(count_steps(config, 33), 8U);
+  EXPECT_EQ(learning_rate_at(config, 1, 8), 0.5);
+  EXPECT_EQ(learning_rate_at(config, 5, 8), 0.75);
+}
+
+TEST_F(FinetuneSettings, ConflictingKeysAreRefused) {
   for (auto entry :
        {std::pair("parallel.max_ranks=9", "at most batch_size / gradient_accumulation (8), got 9"),
         {"parallel.hybrid_sharding=node", "requires zero"},
@@ -154,7 +157,7 @@ TEST_F(FinetuneSettings, FurtherKeysAreRecordedAndChecked) {
         {"optimizer={warmup_steps: 1, warmup_ratio: 0.1}", "cannot be combined with warmup_steps"},
         {"drop_last=true", "requires epochs"},
         {"checkpoint_dir=gs://a", "must be a path or s3://"}}) {
-    EXPECT_THAT(error_of([&] { whole({entry.first}); }), HasSubstr(entry.second));
+    EXPECT_THAT(error_of([&] { read(kMinimal, {entry.first}); }), HasSubstr(entry.second));
   }
 }
 

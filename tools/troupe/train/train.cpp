@@ -67,15 +67,15 @@ std::uint32_t ranks_per_reserved_node(const finetune::ParallelConfig& chosen,
   return static_cast<std::uint32_t>(std::min(ranks + 1e-6, 65536.0));
 }
 
-finetune::ParallelConfig fit_ranks(finetune::ParallelConfig wanted, std::uint32_t max_ranks,
+finetune::ParallelConfig fit_ranks(finetune::ParallelConfig wanted,
                                    const std::vector<finetune::NodeCapacity>& reserved) {
   double gpus = reserved.front().gpus * static_cast<double>(reserved.size());
   if (!wanted.gpus && gpus > 0 && gpus < 1 && wanted.ranks == 1) wanted.gpus = gpus;
-  finetune::ParallelConfig chosen = finetune::choose_rank_resources(wanted, reserved, max_ranks);
+  finetune::ParallelConfig chosen = finetune::choose_rank_resources(wanted, reserved);
   if (double needed = chosen.gpus.value_or(0) * chosen.ranks; needed > gpus)
     throw Failed(fmt::format("parallel needs {} GPUs for its {} ranks, but the job or trial has reserved {}",
                              needed, chosen.ranks, gpus));
-  if (double used = chosen.gpus.value_or(0) * std::max(chosen.ranks, max_ranks); used + 1 <= gpus)
+  if (double used = chosen.gpus.value_or(0) * std::max(chosen.ranks, chosen.max_ranks); used + 1 <= gpus)
     fmt::print(stderr,
                "warning: the ranks use {} of the {} reserved GPUs, and the others stay idle; check "
                "parallel.ranks, parallel.gpus and batch_size\n",
@@ -109,17 +109,16 @@ int start_training(const TrainOptions& options, std::vector<std::string> overrid
                          ? "unknown option " + word
                          : fmt::format("KEY=VALUE: expected a setting such as steps=10, got \"{}\"", word));
   }
-  finetune::WholeFile file = finetune::read_whole_file(options.file, overrides);
-  finetune::Config& config = file.config;
+  finetune::Config config = finetune::read_config(options.file, overrides);
   std::string trainer = find_trainer();
   std::vector<std::string> arguments = {"run"};
   std::vector<finetune::NodeCapacity> reserved = reserved_capacity(options);
   if (!reserved.empty()) {
-    if (!file.further.sets_ranks) {
+    if (config.parallel.has_default_ranks) {
       config.parallel.ranks = default_ranks(config, reserved);
       overrides.push_back(fmt::format("parallel.ranks={}", config.parallel.ranks));
     }
-    finetune::ParallelConfig chosen = fit_ranks(config.parallel, file.further.max_ranks, reserved);
+    finetune::ParallelConfig chosen = fit_ranks(config.parallel, reserved);
     if (chosen.is_automatic && chosen.ranks_per_node == 0)
       overrides.push_back(fmt::format("parallel.ranks_per_node={}",
                                       std::max(ranks_per_reserved_node(chosen, reserved.front()), 1U)));

@@ -16,7 +16,7 @@ namespace troupe::finetune::detail {
 
 struct AttentionOptions {
   std::int64_t window = 0;
-  double dropout = 0, cap = 0;  // See DecoderVariant for the cap.
+  double dropout = 0, cap = 0;  // See Architecture for the cap.
 };
 
 // A GPU attends to all documents in one call if it can. The other kernels take a batch of sequences of equal

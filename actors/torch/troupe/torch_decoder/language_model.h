@@ -44,8 +44,7 @@ inline double measure_peak_flops(const at::TensorOptions& options) {
 class LanguageModel : public train::ParallelModel, public train::detail::Sampler {
  public:
   explicit LanguageModel(const ModelSpec& spec)
-      : LanguageModel(
-            spec, std::make_shared<Decoder>(Architecture{spec.decoder, spec.variant}, options_of(spec))) {}
+      : LanguageModel(spec, std::make_shared<Decoder>(spec.decoder, options_of(spec))) {}
 
   std::uint64_t samples() const override { return rows_.rows(); }
 

@@ -32,9 +32,7 @@ class DecoderPart : public torch::nn::Module {
   DecoderPart(std::shared_ptr<const Architecture> architecture, DecoderOptions options)
       : architecture_(std::move(architecture)), options_(std::move(options)) {}
 
-  const Architecture& architecture() const { return *architecture_; }
-  const DecoderConfig& config() const { return architecture_->config; }
-  const DecoderVariant& variant() const { return architecture_->variant; }
+  const Architecture& config() const { return *architecture_; }
 
   // Random weights are normally distributed, unless `constant` is set.
   at::Tensor add_weight(const std::string& name, at::IntArrayRef shape, std::optional<double> constant = {}) {
@@ -55,9 +53,9 @@ class DecoderPart : public torch::nn::Module {
   }
 
   at::Tensor add_norm(const std::string& name, std::int64_t features) {
-    return add_part(name)->add_weight("weight", {features}, 1 - variant().norm_offset);
+    return add_part(name)->add_weight("weight", {features}, 1 - config().norm_offset);
   }
-  NormOptions norm_options() const { return {config().norm_epsilon, variant().norm_offset}; }
+  NormOptions norm_options() const { return {config().norm_epsilon, config().norm_offset}; }
 
  protected:
   std::shared_ptr<const Architecture> architecture_;
@@ -80,13 +78,13 @@ class Projection : public DecoderPart {
     if (shape.has_bias) bias_ = add_weight("bias", {shape.outputs}, 0);
     const std::optional<LoraConfig>& lora = options.lora;
     if (!lora || std::ranges::count(lora->targets.empty() ? lora_targets(config()) : lora->targets,
-                                    stored_projection(variant(), shape.name)) == 0)
+                                    stored_projection(config(), shape.name)) == 0)
       return;
     // This is peft's default initialization.
     double bound = 1 / std::sqrt(static_cast<double>(shape.inputs));
     a_ = register_parameter(
         "lora_A",
-        first && first->a_ && variant().fuses_projections
+        first && first->a_ && config().fuses_projections
             ? *first->a_
             : at::empty({lora->rank, shape.inputs}, at::kFloat).uniform_(-bound, bound).to(options.device));
     b_ = register_parameter("lora_B", at::zeros({shape.outputs, lora->rank}, at::kFloat).to(options.device));
@@ -116,7 +114,7 @@ class SelfAttention : public DecoderPart {
   SelfAttention(std::shared_ptr<const Architecture> architecture, const DecoderOptions& options,
                 std::size_t layer)
       : DecoderPart(std::move(architecture), options), layer_(layer) {
-    const DecoderConfig& sizes = config();
+    const Architecture& sizes = config();
     std::int64_t queries = sizes.heads * sizes.head_dim;
     std::int64_t keys = sizes.kv_heads * sizes.head_dim;
     q_ = add_part<Projection>("q_proj",
@@ -127,19 +125,19 @@ class SelfAttention : public DecoderPart {
                               q_);
     o_ = add_part<Projection>("o_proj",
                               Projection::Shape{"o_proj", queries, sizes.hidden_size, sizes.output_bias});
-    if (variant().query_key_norm == QueryKeyNorm::none) return;
-    bool is_by_head = variant().query_key_norm == QueryKeyNorm::each_head;
+    if (config().query_key_norm == QueryKeyNorm::none) return;
+    bool is_by_head = config().query_key_norm == QueryKeyNorm::each_head;
     q_norm_ = add_norm("q_norm", is_by_head ? sizes.head_dim : queries);
     k_norm_ = add_norm("k_norm", is_by_head ? sizes.head_dim : keys);
   }
 
   at::Tensor forward(const Activation& x, const PackedLayout& layout) {
     at::Tensor queries = encode(q_->forward(x), q_norm_, config().heads, layout);
-    if (variant().query_scale != 1) queries = queries * variant().query_scale;
+    if (config().query_scale != 1) queries = queries * config().query_scale;
     at::Tensor keys = encode(k_->forward(x), k_norm_, config().kv_heads, layout);
     at::Tensor values = v_->forward(x).unflatten(1, {-1, config().head_dim});
     AttentionOptions options{config().windows[layer_], is_training() ? config().attention_dropout : 0,
-                             variant().attention_cap};
+                             config().attention_cap};
     return o_->forward(Activation::stored(layout.attend(queries, keys, values, options).flatten(1)));
   }
 
@@ -148,13 +146,13 @@ class SelfAttention : public DecoderPart {
   at::Tensor encode(at::Tensor x, const at::Tensor& norm, std::int64_t heads,
                     const PackedLayout& layout) const {
     std::int64_t head_dim = config().head_dim;
-    if (variant().query_key_norm == QueryKeyNorm::all_heads)
+    if (config().query_key_norm == QueryKeyNorm::all_heads)
       x = RmsNorm::apply(
           x, norm,
-          NormOptions{config().norm_epsilon, variant().norm_offset, heads * head_dim, layout.tensor_group()});
+          NormOptions{config().norm_epsilon, config().norm_offset, heads * head_dim, layout.tensor_group()});
     x = x.unflatten(1, {-1, head_dim});
-    if (variant().query_key_norm == QueryKeyNorm::each_head) x = RmsNorm::apply(x, norm, norm_options());
-    return layout.rotate(x, variant().rope_of_layer[layer_]);
+    if (config().query_key_norm == QueryKeyNorm::each_head) x = RmsNorm::apply(x, norm, norm_options());
+    return layout.rotate(x, config().rope_of_layer[layer_]);
   }
 
   std::size_t layer_;
@@ -166,10 +164,10 @@ class FeedForward : public DecoderPart {
  public:
   FeedForward(std::shared_ptr<const Architecture> architecture, const DecoderOptions& options)
       : DecoderPart(std::move(architecture), options) {
-    const DecoderConfig& sizes = config();
+    const Architecture& sizes = config();
     auto add = [&](const char* name, const char* in_mixtral, std::int64_t inputs, std::int64_t outputs,
                    const std::shared_ptr<Projection>& first) {
-      std::string own = sizes.experts > 0 && variant().has_mixtral_names ? in_mixtral : name;
+      std::string own = sizes.experts > 0 && config().has_mixtral_names ? in_mixtral : name;
       return add_part<Projection>(own, Projection::Shape{own, inputs, outputs, sizes.mlp_bias}, first);
     };
     gate_ = add("gate_proj", "w1", sizes.hidden_size, sizes.intermediate_size, nullptr);
@@ -178,7 +176,7 @@ class FeedForward : public DecoderPart {
   }
 
   at::Tensor forward(const Activation& x) {
-    auto combine = [uses_gelu = variant().uses_gelu](const variable_list& parts) {
+    auto combine = [uses_gelu = config().uses_gelu](const variable_list& parts) {
       return GatedUnit::apply(parts[0], parts[1], uses_gelu);
     };
     return down_->forward(Activation::recomputed({gate_->forward(x), up_->forward(x)}, combine));
@@ -202,7 +200,7 @@ class SparseExperts : public DecoderPart {
   // Also returns the balancing loss, if the layout computes it.
   std::tuple<at::Tensor, at::Tensor> forward(const Activation& x, const PackedLayout& layout) {
     train::Routing routing = train::route_top_k(product(x, router_), config().experts_per_token);
-    if (!variant().normalizes_routing) routing.weights = routing.probabilities.gather(1, routing.choices);
+    if (!config().normalizes_routing) routing.weights = routing.probabilities.gather(1, routing.choices);
     at::Tensor imbalance = layout.balancing_loss(routing);
     auto expert = [&](std::int64_t index, const at::Tensor& rows) {
       return experts_[static_cast<std::size_t>(index)]->forward(Activation::stored(rows));
@@ -220,8 +218,8 @@ class DecoderLayer : public DecoderPart {
   DecoderLayer(std::shared_ptr<const Architecture> architecture, const DecoderOptions& options,
                std::size_t layer)
       : DecoderPart(std::move(architecture), options) {
-    bool has_before = variant().sublayer_norm != SublayerNorm::after;
-    bool has_after = variant().sublayer_norm != SublayerNorm::before;
+    bool has_before = config().sublayer_norm != SublayerNorm::after;
+    bool has_after = config().sublayer_norm != SublayerNorm::before;
     auto norm_if = [&](bool exists, const char* name) {
       return exists ? add_norm(name, config().hidden_size) : at::Tensor();
     };
@@ -231,7 +229,7 @@ class DecoderLayer : public DecoderPart {
     second_norms_.before =
         norm_if(has_before, has_after ? "pre_feedforward_layernorm" : "post_attention_layernorm");
     if (config().experts > 0)
-      experts_ = add_part<SparseExperts>(variant().has_mixtral_names ? "block_sparse_moe" : "mlp");
+      experts_ = add_part<SparseExperts>(config().has_mixtral_names ? "block_sparse_moe" : "mlp");
     else
       dense_ = add_part<FeedForward>("mlp");
     second_norms_.after = norm_if(has_after, "post_feedforward_layernorm");
@@ -269,7 +267,7 @@ class DecoderLayer : public DecoderPart {
                    const PackedLayout& layout) const {
     at::Tensor change = layout.leave_sublayer(output);
     if (norms.after.defined()) change = RmsNorm::apply(change, norms.after, norm_options());
-    return x.add(change, variant().residual_scale);
+    return x.add(change, config().residual_scale);
   }
 
   Norms first_norms_, second_norms_;

@@ -13,15 +13,14 @@ namespace troupe::finetune::detail {
 // A matrix with a row for each token.
 struct TokenMatrix {
   at::Tensor weight;        // Each tensor rank has its local_range() of the rows.
-  at::Tensor trained_rows;  // On all ranks, they replace the rows of the variant's trained_tokens.
+  at::Tensor trained_rows;  // On all ranks, they replace the rows of Architecture::trained_tokens.
 };
 
 class Vocabulary {
  public:
   // The architecture must outlive this object.
   Vocabulary(const Architecture& architecture, train::MeshGroup ranks)
-      : config_(architecture.config),
-        variant_(architecture.variant),
+      : config_(architecture),
         ranks_(std::move(ranks)),
         own_(train::local_range(ranks_, config_.vocab_size)) {}
 
@@ -29,7 +28,7 @@ class Vocabulary {
   at::Tensor embed(const TokenMatrix& matrix, const at::Tensor& tokens) const {
     at::Tensor x = train::vocab_parallel_embedding(ranks_, matrix.weight, tokens, config_.vocab_size,
                                                    train::Activations::sequence_sharded, config_.pad_token);
-    if (const std::vector<std::int64_t>& trained = variant_.trained_tokens; !trained.empty()) {
+    if (const std::vector<std::int64_t>& trained = config_.trained_tokens; !trained.empty()) {
       train::Range range = train::local_range(ranks_, tokens.size(0));
       at::Tensor own = tokens.slice(0, range.begin, range.end);
       at::Tensor ids = on_device(trained, x);
@@ -40,8 +39,8 @@ class Vocabulary {
       x = at::where(ids.index_select(0, slots).eq(own).unsqueeze(1), rows.to(x.scalar_type()), x);
     }
     // transformers rounds the scale to the type of the weights.
-    if (variant_.embedding_scale == 1) return x;
-    return x * at::scalar_tensor(variant_.embedding_scale, x.scalar_type());
+    if (config_.embedding_scale == 1) return x;
+    return x * at::scalar_tensor(config_.embedding_scale, x.scalar_type());
   }
 
   // Returns this rank's columns of the logits.
@@ -50,7 +49,7 @@ class Vocabulary {
     at::Tensor result = product(input, matrix.weight);
     if (Replacement own = own_rows(matrix); own.rows.defined())
       result = result.index_copy(1, own.columns, product(input, own.rows));
-    return variant_.logit_cap > 0 ? (result / variant_.logit_cap).tanh() * variant_.logit_cap : result;
+    return config_.logit_cap > 0 ? (result / config_.logit_cap).tanh() * config_.logit_cap : result;
   }
 
   // Returns the most likely token after each hidden state, on all ranks.
@@ -88,7 +87,7 @@ class Vocabulary {
     static at::Tensor forward(AutogradContext* context, const at::Tensor& x, const at::Tensor& weight,
                               const std::optional<at::Tensor>& rows, const Task& task) {
       const Vocabulary& vocabulary = task.vocabulary;
-      double cap = vocabulary.variant_.logit_cap;
+      double cap = vocabulary.config_.logit_cap;
       std::int64_t max_logits = x.is_cpu() ? 8'000'000 : 1 << 27;  // glibc reuses only blocks below 32 MiB.
       std::int64_t chunk =
           std::max<std::int64_t>(max_logits * vocabulary.ranks_.size() / vocabulary.config_.vocab_size, 1);
@@ -153,12 +152,12 @@ class Vocabulary {
   }
 
   at::Tensor scaled(const at::Tensor& x) const {
-    return variant_.logit_scale == 1 ? x : x * variant_.logit_scale;
+    return config_.logit_scale == 1 ? x : x * config_.logit_scale;
   }
 
   // A rank without any of the rows takes none of them, so that all ranks have their gradient.
   Replacement own_rows(const TokenMatrix& matrix) const {
-    const std::vector<std::int64_t>& tokens = variant_.trained_tokens;
+    const std::vector<std::int64_t>& tokens = config_.trained_tokens;
     if (tokens.empty()) return {};
     auto first = std::ranges::lower_bound(tokens, own_.begin);
     auto last = std::ranges::lower_bound(tokens, own_.end);
@@ -166,8 +165,7 @@ class Vocabulary {
             matrix.trained_rows.narrow(0, first - tokens.begin(), last - first)};
   }
 
-  const DecoderConfig& config_;
-  const DecoderVariant& variant_;
+  const Architecture& config_;
   train::MeshGroup ranks_;
   train::Range own_;
 };
