@@ -207,19 +207,22 @@ data::ReadOptions tolerant(data::ReadOptions options) {
 settings::YamlNode source_with_input(const DataConfig& config, const std::vector<std::string>& files) {
   using settings::YamlNode;
   YamlNode source = config.pipeline->source;
-  YamlNode input{.kind = YamlNode::Kind::list, .text = {}, .line = source.line, .items = {}, .pairs = {}};
+  YamlNode& input = source.at("input");
+  input.kind = YamlNode::Kind::list;
+  input.line = source.line;
   for (const std::string& file : files)
     input.items.push_back({YamlNode::Kind::scalar, file, true, source.line, {}, {}});
-  source.at("input") = input;
   return source;
+}
+
+settings::YamlNode training_source(const DataConfig& config) {
+  bool is_mix = config.pipeline->written.contains("mix");
+  return is_mix ? config.pipeline->source : source_with_input(config, config.files);
 }
 
 data::Records read_training_records(const DataConfig& config, const data::ChangeReadOptions& change) {
   if (!config.pipeline) return data::read_records(config.files, change({}));
-  const detail::PipelineKeys& keys = *config.pipeline;
-  settings::YamlNode source =
-      keys.written.contains("mix") ? keys.source : source_with_input(config, config.files);
-  return data::read_source({source, keys.file, "data"}, change);
+  return data::read_source({training_source(config), config.pipeline->file, "data"}, change);
 }
 
 // They are read and changed like the training files.
@@ -288,7 +291,7 @@ std::vector<data::NamedRecords> read_run_splits(const DataConfig& config, const 
   }
   if (!config.pipeline) return splits;
   return data::apply_decontaminate(std::move(splits),
-                                   {config.pipeline->source, config.pipeline->file, "data"});
+                                   {training_source(config), config.pipeline->file, "data"});
 }
 
 }  // namespace
