@@ -4,15 +4,10 @@ if(TROUPE_HAS_CUDA)
 else()
   list(FILTER sources EXCLUDE REGEX "(group|device)/cuda/(nccl|cuda)_[a-z]*\\.cpp$")
 endif()
-if(TROUPE_HAS_GLOO)
-  list(FILTER sources EXCLUDE REGEX "group/gloo_absent\\.cpp$")
-else()
-  list(FILTER sources EXCLUDE REGEX "group/gloo_mesh\\.cpp$")
-endif()
 troupe_embed_python(PYTHON_FILES supervisor/python)
 configure_file(supervisor/requirements_module.cpp.in requirements_module.cpp @ONLY)
 troupe_library(troupe_runtime SOURCES ${sources} ${CMAKE_CURRENT_BINARY_DIR}/requirements_module.cpp
-               DEPENDS troupe_core PRIVATE ${DW_LIBRARY} dl ${GLOO_LIBRARY} ZLIB::ZLIB)
+               DEPENDS troupe_core PRIVATE ${DW_LIBRARY} dl ZLIB::ZLIB)
 # Otherwise each forked worker would look up the same symbols again.
 target_link_options(troupe_runtime INTERFACE LINKER:-z,now)
 # Not every compiler adds a build ID. A program without one hashes its whole executable whenever it starts.

@@ -20,7 +20,7 @@ Agreement::Agreement(Mesh& mesh, int rank, int size)
       size_(size),
       small_(std::min(kMostBytes, kMostBytesOfAll / static_cast<std::size_t>(size))),
       block_(sizeof(CheckHeader) + padded(std::max({small_, static_cast<std::size_t>(size) * 8, kMostText}))),
-      blocks_(std::max(static_cast<std::size_t>(size), 2 * kMostTalks)),
+      blocks_(static_cast<std::size_t>(size)),
       memory_(std::make_unique_for_overwrite<std::byte[]>(block_ * blocks_)),
       buffer_(size > 1 ? mesh.buffer(memory_.get(), block_ * blocks_) : nullptr) {}
 
@@ -97,29 +97,6 @@ bool Agreement::next() {
       return broken((rank_ + held_) % size_);
   end_ = parsed_;
   begin_round();
-  return true;
-}
-
-bool Agreement::exchange(const std::vector<Talk*>& talks) {
-  std::size_t at = 0;
-  for (const Talk* talk : talks) {
-    bool sends = talk->from == rank_;
-    int peer = sends ? talk->to : talk->from;
-    std::size_t bytes = write(at, talk->mine.header, talk->mine.payload);
-    std::uint64_t tag = 1ull << 63 | talk->order << 2;
-    buffer_->recv(peer, tag | (sends ? 1 : 0), at + block_, block_);
-    buffer_->send(peer, tag | (sends ? 0 : 1), at, bytes);
-    at += 2 * block_;
-  }
-  for (std::size_t i = 0; i < talks.size(); ++i)
-    if (!buffer_->wait_recv() || !buffer_->wait_send()) return false;
-  at = block_;
-  for (Talk* talk : talks) {
-    std::size_t begin = at;
-    if (!read(begin, at + block_, talk->order, talk->theirs))
-      return broken(talk->from == rank_ ? talk->to : talk->from);
-    at += 2 * block_;
-  }
   return true;
 }
 

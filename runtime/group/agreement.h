@@ -31,15 +31,6 @@ class Agreement {
   bool waits() const { return !buffer_->idle(); }
   bool next();  // false: the mesh has failed
 
-  // Between two ranks, one of which this one is, about the how many-th message from `from` to `to`.
-  struct Talk {
-    std::uint64_t order = 0;
-    int from = 0, to = 0;
-    Contribution mine, theirs;
-  };
-  static constexpr std::size_t kMostTalks = 2;
-  bool exchange(const std::vector<Talk*>& talks);  // all at once
-
   // Tags of an operation's elements. Those of messages, and those of the exchanges themselves, are others.
   static std::uint64_t tag(std::uint64_t sequence) { return sequence << 2 | 1; }
   static std::uint64_t message_tag(std::uint64_t order) { return 1ull << 63 | order << 2 | 2; }

@@ -10,7 +10,6 @@
 #include "core/base/throws_error.h"
 #include "core/os/signals.h"
 #include "runtime/device/background.h"
-#include "runtime/group/gloo_mesh.h"
 #include "runtime/group/nccl_path.h"
 #include "runtime/group/socket_mesh.h"
 
@@ -38,10 +37,7 @@ Communicator::Communicator(CommunicatorOptions options, std::shared_ptr<Exchange
     : options_(std::move(options)),
       exchange_(std::move(exchange)),
       recorder_(options_.rank),
-      mesh_(options_.transport == Transport::gloo && options_.device.is_cpu()
-                ? make_gloo_mesh(options_.rank, options_.size, options_.host)
-                : make_socket_mesh(options_.rank, options_.size, options_.host, options_.token)),
-      open_mesh_(dynamic_cast<OpenMesh*>(mesh_.get())),
+      mesh_(make_socket_mesh(options_.rank, options_.size, options_.host, options_.token)),
       device_index_(options_.device.index),
       completion_(options_.device.is_cpu()
                       ? nullptr
@@ -167,7 +163,7 @@ Work Communicator::send_recv(Tensor in, int to, Tensor out, int from, Limit limi
     record_producer(operation);
     std::lock_guard lock(mutex_);
     if (auto refused = refuse(1)) return *refused;
-    enqueue(std::move(operation), false, Item::Local::self_copy);
+    enqueue(std::move(operation), Item::Local::self_copy);
     return queue_.back().work;
   }
   // Elements arrive while others have yet to leave.
@@ -182,7 +178,7 @@ Work Communicator::send_recv(Tensor in, int to, Tensor out, int from, Limit limi
   record_producer(take);
   std::lock_guard lock(mutex_);
   if (auto refused = refuse(2)) return *refused;
-  enqueue(std::move(give), true);
+  enqueue(std::move(give));
   std::uint64_t exchange = queue_.back().exchange = queue_.back().record + 1;
   Work sent = queue_.back().work;
   enqueue(std::move(take));
@@ -251,7 +247,7 @@ std::optional<Work> Communicator::refuse(std::size_t more) const {
 
 Work Communicator::launched() {
   std::lock_guard lock(mutex_);
-  enqueue(make(OpKind::barrier, {}, {}, {}), false, Item::Local::marker);
+  enqueue(make(OpKind::barrier, {}, {}, {}), Item::Local::marker);
   return queue_.back().work;
 }
 

@@ -11,7 +11,7 @@
 //
 // A collective begins when all that was submitted before has ended, and what comes after waits for it. Sends
 // and receives between two collectives are under way at once, so all ranks may submit theirs in any order
-// before they wait for one. Over Gloo these too follow one another, but for the two of a send_recv.
+// before they wait for one.
 //
 // On a GPU, operations are queued on a stream after the caller's current work, in call order with those of
 // all other communicators of that GPU (launch_queue.h). A second thread reports their completion.
@@ -51,21 +51,14 @@
 
 namespace troupe {
 
-// What carries the messages between ranks; the same for all of a group.
-enum class Transport {
-  sockets,  // socket_mesh.h
-  gloo,     // gloo_mesh.h: its ports ask for no token
-};
-
 struct CommunicatorOptions {
   int rank = 0, size = 1;
   std::uint64_t generation = 1;
   std::string host = "127.0.0.1";  // the address of this machine that the other ranks reach
   std::optional<Token> token;      // the cluster's: proves the connections between several ranks
-  Transport transport = Transport::sockets;
-  Device device;           // of its tensors: the CPU, or one GPU (NCCL)
-  bool picks_gpu = false;  // Uses the first GPU that no other rank uses, instead of `device`'s index.
-  std::string place;       // that no other rank may share; empty: none on a CPU, else the GPU's identity
+  Device device;                   // of its tensors: the CPU, or one GPU (NCCL)
+  bool picks_gpu = false;          // Uses the first GPU that no other rank uses, instead of `device`'s index.
+  std::string place;  // that no other rank may share; empty: none on a CPU, else the GPU's identity
   std::chrono::nanoseconds limit = std::chrono::minutes(5);  // of operations that give none
   // After a lost connection: how long abort() may take to bring a better reason than that.
   std::chrono::nanoseconds grace = std::chrono::milliseconds(100);
@@ -188,7 +181,7 @@ class Communicator {
   void fail_all();
   bool is_small(const Operation& operation) const;  // under the lock, as the next
   bool has_work() const;                            // when nobody is busy
-  void enqueue(Operation operation, bool joined = false, Item::Local local = Item::Local::no);
+  void enqueue(Operation operation, Item::Local local = Item::Local::no);
   void call_thread();
 
   // communicator_run.cpp
@@ -234,11 +227,6 @@ class Communicator {
   void begin_messages();
   void begin_message(Item item);
   bool go_on_with_messages(const Turn& turn);
-  // In place of these, where messages follow one another: communicator_halves.cpp
-  struct Half;
-  void carry_out_halves(Item first);
-  bool prepare(Half& half);
-  bool move(std::vector<Half>& halves);
   bool adopt(const SubGroup& part);
   // communicator_failure.cpp
   std::optional<Error> begin(const Operation& operation);  // why it cannot
@@ -255,15 +243,14 @@ class Communicator {
   const CommunicatorOptions options_;
   const std::shared_ptr<Exchange> exchange_;
   FlightRecorder recorder_;
-  std::unique_ptr<Mesh> mesh_;
-  OpenMesh* const open_mesh_;  // the same, or null
+  std::unique_ptr<OpenMesh> mesh_;
   // Of whoever carries out an operation.
   std::unique_ptr<DataPath> path_;
   StreamPath* gpu_ = nullptr;  // the same, or null; set under the lock
   std::atomic<int> device_index_;
   const std::unique_ptr<CompletionCheck> completion_;  // null on a CPU
   std::unique_ptr<Agreement> agreement_;
-  std::unique_ptr<Messages> messages_;    // null where they follow one another
+  std::unique_ptr<Messages> messages_;    // null until it is connected
   std::optional<Collective> collective_;  // under way
   std::vector<std::byte> payload_;
   std::vector<Contribution> contributions_;

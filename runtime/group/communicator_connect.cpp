@@ -177,10 +177,9 @@ Communicator::Outcome Communicator::connect_all(Item& item) {
     gpu_->abort();
     return path_failure(item);
   }
-  if (open_mesh_ != nullptr)
-    messages_ = std::make_unique<Messages>(*open_mesh_, options_.rank, options_.size, gpu_);
+  messages_ = std::make_unique<Messages>(*mesh_, options_.rank, options_.size, gpu_);
   std::lock_guard lock(mutex_);
-  if (messages_ && gpu_ == nullptr) small_ = agreement_->small();
+  if (gpu_ == nullptr) small_ = agreement_->small();
   if (completion_) {
     completion_->mesh().set_deadline(INT64_MAX);
     completion_->mesh().hurry(0);

@@ -28,13 +28,12 @@ bool Communicator::has_work() const {
   return !queue_.empty() || collective_ || (messages_ && !messages_->empty());
 }
 
-void Communicator::enqueue(Operation operation, bool joined, Item::Local local) {
+void Communicator::enqueue(Operation operation, Item::Local local) {
   bool small = is_small(operation);
   queue_.push_back(make_item(std::move(operation), local));
-  queue_.back().joined = joined;
   deadline_ns_ = std::min(deadline_ns_, queue_.back().operation.deadline_ns);
   if (busy_) mesh_->set_deadline(deadline_ns_);
-  if (messaging_) open_mesh_->wake();
+  if (messaging_) mesh_->wake();
   if (!small) call_thread();
   if (!dozes_) changed_.notify_all();
 }
@@ -154,10 +153,8 @@ bool Communicator::begin_next(bool may_block) {
     begin_message(std::move(item));
   else if (is_message)
     conclude(item, mesh_failure(item));
-  else if (is_collective(item.operation.kind) || !path_)
-    collective_.emplace(std::move(item));
   else
-    carry_out_halves(std::move(item));
+    collective_.emplace(std::move(item));
   return true;
 }
 

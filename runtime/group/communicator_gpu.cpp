@@ -65,7 +65,7 @@ bool Communicator::wait_for_nccl(const std::function<bool()>& must_stop) {
     }
     // NCCL may be waiting for a peer that cannot launch before this rank has answered another note.
     messages_->read_notes();
-    open_mesh_->advance(steady_ns());
+    mesh_->advance(steady_ns());
   }
 }
 

@@ -44,7 +44,7 @@ bool Communicator::go_on_with_messages(const Turn& turn) {
   if (steady_ns() >= turn.until) return false;
   // Nothing wakes the mesh when a queued message gets its turn because another group has failed.
   constexpr std::int64_t kTurnCheckNs = 20'000'000;
-  if (open_mesh_->advance(gpu_ != nullptr ? steady_ns() + kTurnCheckNs : turn.until)) return true;
+  if (mesh_->advance(gpu_ != nullptr ? steady_ns() + kTurnCheckNs : turn.until)) return true;
   if (!turn.may_block) return false;
   std::optional<MeshFailure> failure = mesh_->failure();
   Outcome why = mesh_failure(*messages_->blamed(failure ? failure->ranks : std::vector<int>()));

@@ -61,7 +61,7 @@ std::optional<Communicator::Outcome> Communicator::execute(Collective& one, cons
   while (!agreement_->ended()) {
     if (turn.may_block || !agreement_->waits()) {
       if (!agreement_->next()) return mesh_failure(item);
-    } else if (steady_ns() >= turn.until || !open_mesh_->advance(turn.until)) {
+    } else if (steady_ns() >= turn.until || !mesh_->advance(turn.until)) {
       return std::nullopt;
     }
   }
@@ -114,7 +114,7 @@ Communicator::Outcome Communicator::finish_collective(Collective& one) {
   auto& [item, begun, header, in, plan] = one;
   Operation& operation = item.operation;
   plan.dtype = header.dtype;
-  plan.tag = plan.recv_tag = Agreement::tag(item.sequence);
+  plan.tag = Agreement::tag(item.sequence);
   if (gpu_ != nullptr && operation.kind == OpKind::barrier) return {};
   bool small = gpu_ == nullptr && elements_ride();
   int r = 0;

@@ -19,8 +19,8 @@ namespace troupe {
 struct Plan {
   const Operation* operation = nullptr;
   DType dtype = DType::f32;
-  std::uint64_t tag = 0, recv_tag = 0;  // the second of what an all_to_all receives
-  const std::byte* in = nullptr;        // packed; null where this rank gives nothing
+  std::uint64_t tag = 0;
+  const std::byte* in = nullptr;  // packed; null where this rank gives nothing
   // Packed; null where it takes nothing. May share memory with `in`, but not in an all_to_all.
   std::byte* out = nullptr;
   std::vector<std::int64_t> in_counts, out_counts;  // elements, by rank; 0 where there is none

@@ -183,7 +183,7 @@ class HostPath final : public DataPath {
     for (int s = 1; s < size_; ++s) {
       int to = (rank_ + s) % size_, source = (rank_ - s + size_) % size_;
       std::size_t gives = give[at(to) + 1] - give[at(to)], takes = take[at(source) + 1] - take[at(source)];
-      if (takes != 0) in->recv(source, plan.recv_tag, take[at(source)], takes);
+      if (takes != 0) in->recv(source, plan.tag, take[at(source)], takes);
       if (gives != 0) out->send(to, plan.tag, give[at(to)], gives);
       if (takes != 0 && !in->wait_recv()) return false;
       if (gives != 0 && !out->wait_send()) return false;

@@ -15,7 +15,6 @@ struct Submission {
   Work work;
   std::uint64_t record = 0;    // Its entry in the flight recorder.
   std::uint64_t sequence = 0;  // Among the collectives, or the messages to or from its peer.
-  bool joined = false;         // It forms a send_recv with the next submission.
   std::uint64_t exchange = 0;  // A number that the two halves of a send_recv share, or 0.
   // Local submissions involve no other rank, and have no sequence number and no record.
   enum class Local : std::uint8_t { no, marker, self_copy };

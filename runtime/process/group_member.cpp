@@ -1,5 +1,4 @@
 #include "runtime/process/group_member.h"
-#include "runtime/group/gloo_mesh.h"
 
 #include <algorithm>
 #include <condition_variable>
@@ -9,8 +8,6 @@
 #include <mutex>
 #include <thread>
 
-#include "core/auth/tls_settings.h"
-#include "core/base/log.h"
 #include "core/base/program_id.h"
 #include "core/os/signals.h"
 #include "runtime/process/head_exchange.h"
@@ -64,19 +61,6 @@ class Reaper {
 constexpr std::chrono::seconds kGpuGrace{2};
 // On a busy machine, other ranks give up before the head has named the rank that died.
 constexpr std::chrono::seconds kCpuGrace{1};
-
-// For comparison, where nobody else reaches the machine.
-Transport transport() {
-  const char* name = std::getenv("TROUPE_GROUP_TRANSPORT");
-  if (name == nullptr || std::strcmp(name, "gloo") != 0) return Transport::sockets;
-  if (has_gloo()) return Transport::gloo;
-  static std::once_flag warned;
-  std::call_once(warned, [] {
-    log(Level::warning,
-        "TROUPE_GROUP_TRANSPORT=gloo needs a build with Gloo, and this one has none, so groups use sockets");
-  });
-  return Transport::sockets;
-}
 
 Registry& registry() {
   static auto* one = new Registry;  // outlives every thread
@@ -197,19 +181,12 @@ void GroupMember::formed(GroupFormed formed, const Done& done) {
     finish_join();
     return done(Error(ErrorKind::internal, "the head formed the group without this rank"));
   }
-  if (transport() == Transport::gloo && (is_tls_required() || !Process::get().token().claim().empty())) {
-    finish_join();
-    return done(Error(ErrorKind::invalid_argument,
-                      "TROUPE_GROUP_TRANSPORT=gloo neither authenticates nor encrypts its connections, so it "
-                      "cannot be used with TLS or with a user's token; unset it"));
-  }
   CommunicatorOptions options;
   options.rank = static_cast<int>(at - formed.ranks.begin());
   options.size = static_cast<int>(formed.ranks.size());
   options.generation = formed.generation;
   options.host = Process::get().tcp_host();
   options.token = Process::get().token();
-  options.transport = transport();
   options.grace = kCpuGrace;
   if (description_.gpu) {
     options.device = Device::cuda(0);

@@ -16,7 +16,6 @@ USED_ELSEWHERE = (
     "examples/end_to_end/",  # tools/test --ecosystem
     "runtime/device/cuda/absent.cpp",  # builds without CUDA
     "runtime/group/cuda/absent.cpp",
-    "runtime/group/gloo_absent.cpp",  # builds without Gloo
     "tests/autoscaler/kubernetes_test.py",  # tools/test --kubernetes
     "tests/compatibility/mixed_test.py",  # tools/test --compatibility
     "tests/ecosystem/",  # tools/test --ecosystem

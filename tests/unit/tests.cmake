@@ -29,12 +29,12 @@ foreach(component sweep serve train data finetune)
 endforeach()
 
 if(TROUPE_HAS_CUDA)
-  # The tests of groups once more, on emulated GPUs. NCCL rounds 16-bit floats at each step, and Gloo is for CPUs.
+  # The tests of groups once more, on emulated GPUs. NCCL rounds 16-bit floats at each step.
   set(group_suites Ranks/Abort Ranks/Collectives Ranks/Leave Ranks/Messages Ranks/Mismatch Ranks/Processes Ranks/Split
                    Abort Deadline Leave MessagesDeadline MessagesLost MessagesOf64MiB Processes Queue SendRecv)
   list(JOIN group_suites ".*:" group_filter)
   troupe_gtests(test_unit_runtime runtime EXTENDED PREFIX EmulatedGpu.
-                FILTER "${group_filter}.*-*OverGloo*:*ShortFloatsAreRoundedOnce*" PROPERTIES ENVIRONMENT TROUPE_TEST_ON_GPU=1)
+                FILTER "${group_filter}.*-*ShortFloatsAreRoundedOnce*" PROPERTIES ENVIRONMENT TROUPE_TEST_ON_GPU=1)
 endif()
 
 # The simulator: a library, its command (tools/sim) and its tests.

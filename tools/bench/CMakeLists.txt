@@ -1,14 +1,9 @@
 add_executable(troupe-bench main.cpp raw.cpp calls.cpp durable.cpp durable_upgrade.cpp echo.cpp functions.cpp gangs.cpp groups.cpp objects.cpp object_hosts.cpp reform.cpp steps.cpp deaths.cpp spawns.cpp processes.cpp serving.cpp serving_cluster.cpp serving_models.cpp serving_support.cpp sweeps.cpp sweeps/suggestions.cpp scheduling.cpp scale.cpp training.cpp data.cpp baseline_stream.cpp)
-target_link_libraries(troupe-bench PRIVATE troupe_data troupe_serve troupe_sweep troupe_train troupe_actors troupe_gcs ${GLOO_LIBRARY} OpenSSL::SSL)
-if(NOT TROUPE_HAS_GLOO)
-  target_compile_definitions(troupe-bench PRIVATE TROUPE_WITHOUT_GLOO)
-endif()
-if(NOT TROUPE_SANITIZE)
-  set_source_files_properties(groups.cpp PROPERTIES COMPILE_OPTIONS "-O3")  # the reduction of both sides
-endif()
+target_link_libraries(troupe-bench PRIVATE troupe_data troupe_serve troupe_sweep troupe_train troupe_actors troupe_gcs OpenSSL::SSL)
 set_source_files_properties(sweeps.cpp PROPERTIES COMPILE_DEFINITIONS
                             TROUPE_HUNDRED="${CMAKE_CURRENT_SOURCE_DIR}/sweeps/hundred.py")
 troupe_paths(troupe-bench kDigitsFile=${troupe_SOURCE_DIR}/examples/data/digits.csv.gz
+             kAllReducePeer=${CMAKE_CURRENT_SOURCE_DIR}/allreduce_peer.py
              kRealModelsScript=${CMAKE_CURRENT_SOURCE_DIR}/serving_peers/real_models.py)
 target_include_directories(troupe-bench SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
 # The cases that count nanoseconds are compiled alone, like a program of their size.

@@ -1,16 +1,6 @@
-// Collectives between processes of this machine, against a program that uses Gloo alone: the same
-// connections, the same sizes, Gloo's own all-reduce.
-#include "tools/bench/harness.h"
-
-#ifdef TROUPE_WITHOUT_GLOO
-std::vector<troupe::bench::Case> troupe::bench::group_cases() { return {}; }
-#else
+// Collectives between processes of this machine, against the same all-reduce with PyTorch's Gloo backend.
 #include <fcntl.h>
-#include <gloo/allreduce.h>
-#include <gloo/math.h>
-#include <gloo/rendezvous/context.h>
-#include <gloo/rendezvous/file_store.h>
-#include <gloo/transport/tcp/device.h>
+#include <fmt/core.h>
 #include <sched.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -24,6 +14,9 @@ std::vector<troupe::bench::Case> troupe::bench::group_cases() { return {}; }
 #include "core/base/clock.h"
 #include "core/os/fd.h"
 #include "runtime/group/communicator.h"
+#include "tools/bench/harness.h"
+
+extern "C" const char kAllReducePeer[];
 
 namespace troupe::bench {
 namespace {
@@ -110,23 +103,15 @@ double with_troupe(const std::filesystem::path& folder, int rank, int size, std:
 }
 
 double with_gloo(const std::filesystem::path& folder, int rank, int size, std::int64_t count, int rounds) {
-  std::shared_ptr<gloo::transport::Device> device =
-      gloo::transport::tcp::CreateDevice(enter_host(rank, size).c_str());
-  gloo::rendezvous::FileStore store(folder.string());
-  auto context = std::make_shared<gloo::rendezvous::Context>(rank, size);
-  context->connectFullMesh(store, device);
-  std::vector<float> values(static_cast<std::size_t>(count));
-  std::uint32_t tag = 0;
-  double value = rate(rounds, [&] {
-    gloo::AllreduceOptions options(context);
-    options.setOutput(values.data(), values.size());
-    options.setReduceFunction(
-        [](void* c, const void* a, const void* b, std::size_t n) { gloo::sum<float>(c, a, b, n); });
-    options.setTag(tag++);
-    gloo::allreduce(options);
-  });
-  // Nobody leaves before all have ended.
-  ::usleep(50'000);
+  std::string command =
+      fmt::format("python3 '{}' '{}' {} {} {} {} {}", kAllReducePeer, (folder / "store").string(),
+                  enter_host(rank, size), rank, size, count, rounds);
+  FILE* out = ::popen(command.c_str(), "r");
+  double value = 0;
+  if (out == nullptr || std::fscanf(out, "%lf", &value) != 1 || ::pclose(out) != 0) {
+    std::fprintf(stderr, "bench: the baseline failed; it needs PyTorch in python3\n");
+    std::_Exit(1);
+  }
   return value;
 }
 
@@ -179,12 +164,13 @@ Case all_reduce(const char* name, const char* what, int size, std::int64_t bytes
 
 std::vector<Case> group_cases() {
   return {
-      all_reduce("allreduce_4k", "all-reduce of 4 KiB of f32, 2 ranks; floor: plain Gloo", 2, 4 << 10, 1000),
+      all_reduce("allreduce_4k", "all-reduce of 4 KiB of f32, 2 ranks; floor: PyTorch's Gloo", 2, 4 << 10,
+                 1000),
       all_reduce("allreduce_4k_x4", "all-reduce of 4 KiB of f32, 4 ranks", 4, 4 << 10, 600),
-      all_reduce("allreduce_64m", "all-reduce of 64 MiB of f32, 2 ranks; floor: plain Gloo", 2, 64 << 20, 8),
+      all_reduce("allreduce_64m", "all-reduce of 64 MiB of f32, 2 ranks; floor: PyTorch's Gloo", 2, 64 << 20,
+                 8),
       all_reduce("allreduce_64m_x4", "all-reduce of 64 MiB of f32, 4 ranks", 4, 64 << 20, 5),
   };
 }
 
 }  // namespace troupe::bench
-#endif

@@ -1,13 +1,5 @@
 // Measures the cost of checkpoints, of failures and of the training library itself.
-#ifndef TROUPE_WITHOUT_GLOO
-#include <gloo/allreduce.h>
-#include <gloo/math.h>
-#include <gloo/rendezvous/context.h>
-#include <gloo/rendezvous/file_store.h>
-#include <gloo/transport/tcp/device.h>
-#endif
 #include <signal.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -78,63 +70,6 @@ double step_us() {
   return (end - begin) * 1e6 / static_cast<double>(last - first);
 }
 
-#ifdef TROUPE_WITHOUT_GLOO
-constexpr double (*by_hand_us)() = nullptr;
-#else
-// The same loop, written directly with Gloo.
-double loop_by_hand(const std::string& directory, int rank) {
-  std::shared_ptr<gloo::transport::Device> device = gloo::transport::tcp::CreateDevice("127.0.0.1");
-  gloo::rendezvous::FileStore store(directory);
-  auto context = std::make_shared<gloo::rendezvous::Context>(rank, 2);
-  context->connectFullMesh(store, device);
-  Perceptron model;
-  State state(model.parameters(), {});
-  Tensor flat = Tensor::zeros(DType::f32, {static_cast<std::int64_t>(state.size())});
-  auto sums = state.shaped(flat);
-  Batch batch;
-  double begin = 0;
-  for (std::uint64_t step = 0; step < kSteps; ++step) {
-    if (step == kUnmeasured) begin = seconds_now();
-    std::memset(flat.data(), 0, flat.nbytes());
-    batch.samples.clear();
-    for (std::uint64_t i = 0; i < kBatch / 2; ++i)
-      batch.samples.push_back((step * kBatch + 2 * i + rank) % kSamples);
-    model.gradients(batch, sums);
-    gloo::AllreduceOptions options(context);
-    options.setOutput(flat.span<float>().data(), state.size());
-    options.setReduceFunction(
-        [](void* c, const void* a, const void* b, std::size_t n) { gloo::sum<float>(c, a, b, n); });
-    options.setTag(static_cast<std::uint32_t>(step));
-    gloo::allreduce(options);
-    state.step(flat.span<float>(), kBatch, 1e-3);
-  }
-  double took = seconds_now() - begin;
-  ::usleep(50'000);  // No rank may exit before all have finished.
-  return took * 1e6 / static_cast<double>(kSteps - kUnmeasured);
-}
-
-double by_hand_us() {
-  std::string directory = (fs::temp_directory_path() / "troupe_bench_XXXXXX").string();
-  int answer[2];
-  if (::mkdtemp(directory.data()) == nullptr || ::pipe(answer) != 0)
-    throw std::runtime_error("cannot create a temporary directory for the ranks");
-  pid_t ranks[2] = {};
-  for (int rank : {0, 1}) {
-    if ((ranks[rank] = ::fork()) != 0) continue;
-    double value = loop_by_hand(directory, rank);
-    bool has_reported = rank != 0 || ::write(answer[1], &value, sizeof value) == sizeof value;
-    ::_exit(has_reported ? 0 : 1);
-  }
-  ::close(answer[1]);
-  double value = 0;
-  bool good = ::read(answer[0], &value, sizeof value) == sizeof value;
-  ::close(answer[0]);
-  for (pid_t pid : ranks) ::waitpid(pid, nullptr, 0);
-  fs::remove_all(directory);
-  return good ? value : 0;
-}
-#endif
-
 // Returns the time from the SIGKILL of one of four ranks to the next step that all complete.
 double recovery_seconds() {
   double killed = 0, again = 0;
@@ -190,9 +125,8 @@ double copy_seconds() {
 std::vector<Case> train_cases() {
   return {{.name = "train_overhead",
            .unit = "µs",
-           .what = "training step with two ranks and Averaging::fast; floor: handwritten Gloo loop",
-           .value = step_us,
-           .floor = by_hand_us},
+           .what = "training step with two ranks and Averaging::fast",
+           .value = step_us},
           {.name = "train_recovery",
            .unit = "s",
            .what = "time from SIGKILL of one of four ranks to the next step of all four",

@@ -8,7 +8,6 @@
 #include <numeric>
 #include <random>
 
-#include "runtime/group/gloo_mesh.h"
 #include "tests/unit/runtime/group/world.h"
 
 namespace troupe::test {
@@ -424,26 +423,6 @@ TEST_P(Collectives, MessagesAndBarriers) {
       }
     }
   });
-}
-
-// The other transport does the same.
-TEST_P(Collectives, OverGloo) {
-  if (!has_gloo()) GTEST_SKIP() << "this build has no Gloo";
-  CommunicatorOptions options;
-  options.transport = Transport::gloo;
-  run_ranks(
-      GetParam(),
-      [](Rank group) {
-        for (std::int64_t count : kCounts) {
-          Tensor tensor = make(DType::f32, count, count == 13);
-          fill(tensor, group.rank(), ReduceOp::average);
-          auto result = group.all_reduce(tensor, ReduceOp::average).wait();
-          ASSERT_TRUE(result) << text_of(result);
-          ASSERT_EQ(wrong_elements(tensor, group.size(), ReduceOp::average), 0) << count;
-        }
-        ASSERT_TRUE(group.barrier().wait());
-      },
-      options);
 }
 
 TEST_P(Collectives, ManyAreCarriedOutInTheirOrder) {

@@ -8,7 +8,6 @@
 #include <random>
 
 #include "core/base/clock.h"
-#include "runtime/group/gloo_mesh.h"
 #include "tests/unit/runtime/group/world.h"
 
 namespace troupe::test {
@@ -194,47 +193,34 @@ TEST_P(Messages, AHelpingWaiterLeavesOtherWorkToTheCommunicatorThread) {
   });
 }
 
-void send_recv(const CommunicatorOptions& options) {
-  run_ranks(
-      4,
-      [](Rank group) {
-        int me = group.rank(), right = (me + 1) % 4, left = (me + 3) % 4;
-        for (std::int64_t count : {0, 7, 300'000}) {
-          Tensor in = zeroed_buffer(count);
-          expect_good({group.send_recv(message(me, right, 0, count), right, in, left)});
-          EXPECT_EQ(count_differences(in, message(left, me, 0, count)), 0) << count;
-          // The peer calls send and recv separately.
-          Tensor back = zeroed_buffer(count);
-          int other = me ^ 1;
-          if (me % 2 == 0 || group.options().transport == Transport::gloo) {
-            expect_good({group.send_recv(message(me, other, 1, count), other, back, other)});
-          } else {
-            expect_good({group.recv(back, other)});
-            expect_good({group.send(message(me, other, 1, count), other)});
-          }
-          EXPECT_EQ(count_differences(back, message(other, me, 1, count)), 0) << count;
-          // The send buffer overlaps the receive buffer. Then the rank sends to itself.
-          Tensor shifted = message(me, right, 2, count + 1);
-          expect_good(
-              {group.send_recv(shifted.slice(0, 0, count), right, shifted.slice(0, 1, count + 1), left)});
-          EXPECT_EQ(count_differences(shifted.slice(0, 1, count + 1), message(left, me, 2, count)), 0)
-              << count;
-          expect_good({group.send_recv(shifted.slice(0, 1, count + 1), me, shifted.slice(0, 0, count), me)});
-          EXPECT_EQ(count_differences(shifted.slice(0, 0, count), message(left, me, 2, count)), 0) << count;
-        }
-        auto wrong = group.send_recv(zeroed_buffer(2), me, zeroed_buffer(3), me).wait();
-        EXPECT_EQ(wrong.error().kind, ErrorKind::invalid_argument) << text_of(wrong);
-        EXPECT_TRUE(group.barrier().wait());
-      },
-      options);
-}
-
-TEST(SendRecv, TransfersInBothDirectionsAtOnce) { send_recv({}); }
-TEST(SendRecv, WorksOverGloo) {
-  if (!has_gloo()) GTEST_SKIP() << "this build has no Gloo";
-  CommunicatorOptions options;
-  options.transport = Transport::gloo;
-  send_recv(options);
+TEST(SendRecv, TransfersInBothDirectionsAtOnce) {
+  run_ranks(4, [](Rank group) {
+    int me = group.rank(), right = (me + 1) % 4, left = (me + 3) % 4;
+    for (std::int64_t count : {0, 7, 300'000}) {
+      Tensor in = zeroed_buffer(count);
+      expect_good({group.send_recv(message(me, right, 0, count), right, in, left)});
+      EXPECT_EQ(count_differences(in, message(left, me, 0, count)), 0) << count;
+      // The peer calls send and recv separately.
+      Tensor back = zeroed_buffer(count);
+      int other = me ^ 1;
+      if (me % 2 == 0) {
+        expect_good({group.send_recv(message(me, other, 1, count), other, back, other)});
+      } else {
+        expect_good({group.recv(back, other)});
+        expect_good({group.send(message(me, other, 1, count), other)});
+      }
+      EXPECT_EQ(count_differences(back, message(other, me, 1, count)), 0) << count;
+      // The send buffer overlaps the receive buffer. Then the rank sends to itself.
+      Tensor shifted = message(me, right, 2, count + 1);
+      expect_good({group.send_recv(shifted.slice(0, 0, count), right, shifted.slice(0, 1, count + 1), left)});
+      EXPECT_EQ(count_differences(shifted.slice(0, 1, count + 1), message(left, me, 2, count)), 0) << count;
+      expect_good({group.send_recv(shifted.slice(0, 1, count + 1), me, shifted.slice(0, 0, count), me)});
+      EXPECT_EQ(count_differences(shifted.slice(0, 0, count), message(left, me, 2, count)), 0) << count;
+    }
+    auto wrong = group.send_recv(zeroed_buffer(2), me, zeroed_buffer(3), me).wait();
+    EXPECT_EQ(wrong.error().kind, ErrorKind::invalid_argument) << text_of(wrong);
+    EXPECT_TRUE(group.barrier().wait());
+  });
 }
 
 void expect_error(const Work& work, const std::vector<std::string>& parts) {

@@ -171,7 +171,7 @@ Watchdog::~Watchdog() {
 }
 
 void run_ranks(int size, const std::function<void(Rank)>& f, CommunicatorOptions options) {
-  if (options.device.is_cpu() && options.transport == Transport::sockets) options.device = test_device(0);
+  if (options.device.is_cpu()) options.device = test_device(0);
   Watchdog watchdog;
   Meeting meeting(size);
   std::vector<std::thread> threads;
