@@ -16,4 +16,10 @@ std::int64_t parse_size(std::string_view input) {
   return *bytes;
 }
 
+std::string to_utf8(std::string_view bytes, std::string_view file) {
+  Result<std::string> decoded = try_to_utf8(bytes, file);
+  if (!decoded) throw_failure(decoded.error());
+  return std::move(*decoded);
+}
+
 }  // namespace troupe::text

@@ -9,6 +9,7 @@
 #include "actors/jobs/array_spec.h"
 #include "actors/jobs/begin_time.h"
 #include "actors/jobs/queries.h"
+#include "core/text/encoding.h"
 #include "core/text/strings.h"
 #include "runtime/slurm/hostlist.h"
 
@@ -97,7 +98,7 @@ struct DirectiveLine {
 };
 
 std::vector<DirectiveLine> find_directive_lines(std::string_view script) {
-  if (script.starts_with("\xef\xbb\xbf")) script.remove_prefix(3);
+  script = text::without_bom(script);
   std::vector<DirectiveLine> lines;
   bool has_command = false;
   for (std::size_t number = 1; !script.empty(); ++number) {

@@ -13,13 +13,13 @@
 #include "actors/jobs/sbatch_directives.h"
 #include "core/os/files.h"
 #include "core/os/process.h"
+#include "core/text/encoding.h"
 
 namespace troupe::jobs {
 namespace {
 
 constexpr std::size_t kScriptBytesToRead = 65'536;
 constexpr std::size_t kMaxScriptArguments = 16;
-constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 
 // Returns the beginning of a regular file, which has NUL bytes if the file is binary.
 std::optional<std::string> read_beginning(const std::filesystem::path& path) {
@@ -43,7 +43,7 @@ std::size_t shell_option_length(const std::string& word) {
 
 // Returns why a shell or the kernel would misread the script, or an empty string.
 std::string describe_windows_format(const std::string& script, const std::string& file) {
-  if (script.starts_with(kByteOrderMark))
+  if (text::without_bom(script).size() < script.size())
     return fmt::format("{} starts with a byte order mark, which a shell cannot read; remove it with dos2unix",
                        file);
   std::string_view first_line = std::string_view(script).substr(0, script.find('\n'));
@@ -137,7 +137,7 @@ ResolvedCommand resolve_script(const JobRequest& request, const std::string& wor
   if (problem.empty() && script->starts_with("#!") && ::access(file.c_str(), X_OK) == 0 &&
       !has_directives(*script))
     return {command, file, *script};
-  if (script->starts_with(kByteOrderMark)) script->erase(0, kByteOrderMark.size());
+  script = std::string(text::without_bom(*script));
   std::vector<std::string> interpreter = interpreter_of(*script, program);
   if (!problem.empty() && std::ranges::any_of(interpreter, is_shell))
     throw_failure(ErrorKind::invalid_argument, problem);

@@ -6,8 +6,10 @@
 
 namespace troupe {
 
-// Python's json module writes NaN and Infinity, which JSON lacks. They become strings.
-inline std::string quote_nonfinite(std::string_view text) {
+// Python's json module writes NaN and Infinity, which JSON lacks. They become strings, or whatever
+// `before` and `after` make of them.
+inline std::string quote_nonfinite(std::string_view text, std::string_view before = "\"",
+                                   std::string_view after = "\"") {
   std::string out;
   bool in_string = false;
   for (std::size_t at = 0; at < text.size(); ++at) {
@@ -15,7 +17,7 @@ inline std::string quote_nonfinite(std::string_view text) {
     for (std::string_view candidate : {"NaN", "Infinity", "-Infinity"})
       if (!in_string && text.substr(at).starts_with(candidate)) word = candidate;
     if (!word.empty()) {
-      out.append(1, '"').append(word).append(1, '"');
+      out.append(before).append(word).append(after);
       at += word.size() - 1;
       continue;
     }

@@ -115,7 +115,12 @@ class ReadOptions {
     settings_.quoting = value;
     return *this;
   }
-  // Takes an iconv name such as "windows-1252" (default: detected from the BOM, otherwise UTF-8).
+  // Sets the separator of CSV files (default: a tab for .tsv files, otherwise a comma).
+  ReadOptions& separator(char value) {
+    settings_.separator = value;
+    return *this;
+  }
+  // Takes an iconv name such as "windows-1252" or "utf-16" (default: UTF-8, with or without a BOM).
   ReadOptions& encoding(std::string value) {
     settings_.encoding = std::move(value);
     return *this;

@@ -148,7 +148,7 @@ Request with_last_request(const std::string& path, Request given) {
   const Workflow workflow{std::filesystem::absolute(path).lexically_normal()};
   Request last = read_request(last_request_file(workflow));
   if (last.parameters.empty() && last.targets.empty() && last.force.empty()) return given;
-  settings::YamlNode tree = settings::parse_yaml(text::to_utf8(read_definition(path)), path);
+  settings::YamlNode tree = settings::parse_yaml(text::to_utf8(read_definition(path), path), path);
   for (const auto& [name, value] : last.parameters) {
     if (tree.at("parameters").find(name) != nullptr) given.parameters.emplace(name, value);
   }

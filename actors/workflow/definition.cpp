@@ -441,7 +441,7 @@ bool is_listed(const std::vector<std::string>& names, const Step& step) {
 
 Workflow parse_workflow(const std::string& text, const std::string& file, const Request& request,
                         const ItemLists& items) {
-  YamlNode tree = settings::parse_yaml(text::to_utf8(text), file);
+  YamlNode tree = settings::parse_yaml(text::to_utf8(text, file), file);
   Section top(tree, file, "the workflow file");
   top.expect({"steps", "env", "queue", "parameters", "untracked", "keep_versions", "keep_size"});
   if (top.node("steps").pairs.empty() || top.node("steps").pairs.size() > kMaxSteps)

@@ -54,7 +54,7 @@ std::optional<Gate> parse_gate(const std::string& file, const std::string& condi
 }
 
 GateResult evaluate_gate(const Gate& gate, const std::string& content) {
-  auto object = nlohmann::json::parse(quote_nonfinite(text::to_utf8(content)), nullptr, false);
+  auto object = nlohmann::json::parse(quote_nonfinite(text::to_utf8(content, gate.file)), nullptr, false);
   if (!object.is_object()) throw_invalid(gate.file + " must contain one JSON object");
   double left = value_of(gate.left, object, gate.file);
   double right = value_of(gate.right, object, gate.file);

@@ -35,7 +35,7 @@ std::string read_small_file(const Workflow& workflow, const std::string& path) {
 }
 
 std::vector<std::string> parse_items(const std::string& content, const std::string& file) {
-  std::string text = text::to_utf8(content);
+  std::string text = text::to_utf8(content, file);
   std::vector<std::string> items;
   if (!file.ends_with(".json") && !text::trim(text).starts_with('[')) {
     for (const std::string& line : text::split(text, '\n')) {

@@ -68,7 +68,7 @@ const NameFinder::Source& NameFinder::source_of(const std::string& path) {
   if (is_shell) return source = {words_of_script(*content), variables_in(*content)};
   try {
     std::vector<std::string> scalars;
-    add_scalars(settings::parse_yaml(text::to_utf8(*content), path), scalars);
+    add_scalars(settings::parse_yaml(text::to_utf8(*content, path), path), scalars);
     return source = {words_of_arguments(scalars), variables_in(*content), true};
   } catch (const InvalidArgument&) {
     return source;  // The command that reads the file reports the error.

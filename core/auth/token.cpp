@@ -13,6 +13,7 @@
 #include "core/auth/hmac.h"
 #include "core/auth/random.h"
 #include "core/os/fd.h"
+#include "core/text/encoding.h"
 
 namespace troupe {
 
@@ -62,8 +63,7 @@ Result<Token> Token::random() {
 }
 
 Result<Token> Token::parse(std::string_view hex) {
-  if (hex.starts_with("\xEF\xBB\xBF")) hex.remove_prefix(3);  // A byte order mark.
-  hex = trimmed(hex);
+  hex = trimmed(text::without_bom(hex));
   Token token;
   if (std::size_t end = hex.rfind(kClaimSeparator); end != hex.npos && Claim::parse(hex.substr(0, end))) {
     token.claim_ = hex.substr(0, end);

@@ -1,6 +1,7 @@
 #include "core/s3/listing.h"
 
-#include <cstdlib>
+#include <algorithm>
+#include <pugixml.hpp>
 #include <set>
 #include <string_view>
 
@@ -22,30 +23,25 @@ Error incomplete_listing(const std::string& why) {
 }  // namespace
 
 Result<Page> parse_page(const std::string& text) {
-  if (text.find("<ListBucketResult") == std::string::npos)
-    return Error(ErrorKind::invalid_argument, "cannot parse the bucket's object listing");
+  pugi::xml_document document;
+  pugi::xml_parse_result parsed = document.load_buffer(text.data(), text.size());
+  pugi::xml_node listing = document.child("ListBucketResult");
+  if (!listing) return Error(ErrorKind::invalid_argument, "cannot parse the bucket's object listing");
+  if (!parsed)
+    return Error(ErrorKind::invalid_argument, "the bucket's object listing is truncated or malformed");
   Page out;
-  std::string truncated(text::trim(xml_text(text, "IsTruncated")));
+  std::string truncated(text::trim(listing.child_value("IsTruncated")));
   if (truncated != "true" && truncated != "false")
     return Error(
         ErrorKind::invalid_argument,
         "IsTruncated in the bucket's object listing must be true or false, got \"" + truncated + "\"");
-  if (text.find("</ListBucketResult>") == std::string::npos)
-    return Error(ErrorKind::invalid_argument, "the bucket's object listing is truncated");
   out.has_more = truncated == "true";
-  out.next_token = xml_text(text, "NextContinuationToken");
-  constexpr std::string_view kEnd = "</Contents>";
-  for (std::size_t at = 0; (at = text.find("<Contents>", at)) != std::string::npos;) {
-    std::size_t end = text.find(kEnd, at);
-    if (end == std::string::npos)
-      return Error(ErrorKind::invalid_argument, "the bucket's object listing is truncated");
-    std::string_view one = std::string_view(text).substr(at, end - at);
-    std::string key = xml_text(one, "Key");
-    for (char& c : key)
-      if (c == '+') c = ' ';
-    out.objects.push_back({from_path(key), std::strtoull(xml_text(one, "Size").c_str(), nullptr, 10),
-                           parse_timestamp(xml_text(one, "LastModified")).value_or(0)});
-    at = end + kEnd.size();
+  out.next_token = listing.child_value("NextContinuationToken");
+  for (pugi::xml_node object : listing.children("Contents")) {
+    std::string key = object.child_value("Key");
+    std::ranges::replace(key, '+', ' ');
+    out.objects.push_back({from_path(key), object.child("Size").text().as_ullong(),
+                           parse_timestamp(object.child_value("LastModified")).value_or(0)});
   }
   return out;
 }

@@ -32,7 +32,9 @@ Result<Sections> parse_sections(const ProfileFile& file) {
   Section* section = nullptr;
   std::string parent;  // The last key that was not indented.
   std::size_t parent_indent = 0;
-  std::istringstream lines(text::to_utf8(file.bytes));
+  Result<std::string> content = text::try_to_utf8(file.bytes, file.path);
+  if (!content) return content.error();
+  std::istringstream lines(*content);
   int number = 0;
   for (std::string raw; std::getline(lines, raw);) {
     ++number;

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cctype>
 #include <ctime>
-#include <utility>
+#include <pugixml.hpp>
 
 #include "core/text/strings.h"
 
@@ -12,33 +12,12 @@ namespace {
 
 constexpr std::string_view kSpace = " \t\r\n";
 
-// Removes the first character or entity from the text and returns the character that it stands for.
-char take_xml_character(std::string_view& text) {
-  constexpr std::pair<std::string_view, char> kEntities[] = {
-      {"&amp;", '&'},   {"&lt;", '<'},  {"&gt;", '>'},  {"&quot;", '"'},
-      {"&apos;", '\''}, {"&#34;", '"'}, {"&#39;", '\''}};
-  for (const auto& [entity, character] : kEntities) {
-    if (!text.starts_with(entity)) continue;
-    text.remove_prefix(entity.size());
-    return character;
-  }
-  char character = text.front();
-  text.remove_prefix(1);
-  return character;
-}
-
 }  // namespace
 
 std::string xml_text(std::string_view xml, const std::string& element) {
-  std::size_t from = xml.find("<" + element + ">");
-  if (from == std::string_view::npos) return {};
-  from += element.size() + 2;
-  std::size_t to = xml.find("</" + element + ">", from);
-  if (to == std::string_view::npos) return {};
-  std::string out;
-  std::string_view rest = xml.substr(from, to - from);
-  while (!rest.empty()) out += take_xml_character(rest);
-  return out;
+  pugi::xml_document document;
+  if (!document.load_buffer(xml.data(), xml.size())) return {};
+  return document.find_node([&](pugi::xml_node node) { return node.name() == element; }).text().get();
 }
 
 std::optional<std::int64_t> parse_timestamp(const std::string& text) {

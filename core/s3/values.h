@@ -9,8 +9,8 @@
 
 namespace troupe::s3 {
 
-// Returns the text of the first element with this name, with entities decoded, or "" if there is none. The
-// element must have no attributes.
+// Returns the text of the first element with this name, with entities decoded, or "" if there is none or
+// the XML is malformed.
 std::string xml_text(std::string_view xml, const std::string& element);
 
 // Returns the Unix time of an ISO 8601 timestamp such as "2030-01-02T03:04:05.678+01:00". The default zone is

@@ -13,13 +13,6 @@
 namespace troupe::text {
 namespace {
 
-constexpr std::pair<std::string_view, const char*> kBoms[] = {{"\xEF\xBB\xBF", ""},
-                                                              {{"\xFF\xFE\0\0", 4}, "UTF-32LE"},
-                                                              {{"\0\0\xFE\xFF", 4}, "UTF-32BE"},
-                                                              {"\xFF\xFE", "UTF-16LE"},
-                                                              {"\xFE\xFF", "UTF-16BE"}};
-constexpr std::size_t kSampleBytes = 4096;
-
 // Returns the size of an encoded newline. It measures the second newline, because a BOM may precede the
 // first.
 std::size_t unit_of(const std::string& encoding) {
@@ -38,28 +31,18 @@ std::size_t unit_of(const std::string& encoding) {
 
 }  // namespace
 
-Encoding detect_encoding(std::string_view start) {
-  for (auto& [bom, name] : kBoms)
-    if (start.substr(0, bom.size()) == bom) return {name, bom.size()};
-  // Without a BOM, either the even or the odd bytes of UTF-16 are mostly zero in Latin scripts.
-  std::size_t zeros[2] = {0, 0}, size = std::min(start.size(), kSampleBytes);
-  for (std::size_t i = 0; i < size; ++i) zeros[i % 2] += start[i] == 0 ? 1 : 0;
-  if (zeros[1] > size / 8 && zeros[0] < size / 100 + 1) return {"UTF-16LE"};
-  if (zeros[0] > size / 8 && zeros[1] < size / 100 + 1) return {"UTF-16BE"};
-  return {};
+std::string_view without_bom(std::string_view text) {
+  constexpr std::string_view kBom = "\xEF\xBB\xBF";
+  return text.substr(text.starts_with(kBom) ? kBom.size() : 0);
 }
 
-std::string to_utf8(std::string_view bytes) {
-  Encoding encoding = detect_encoding(bytes);
-  bytes.remove_prefix(encoding.bom_size);
-  if (encoding.name.empty() && is_utf8(bytes)) return std::string(bytes);
-  auto converter = Converter::open(encoding.name.empty() ? "WINDOWS-1252" : encoding.name);
-  if (!converter)
-    return std::string(bytes);  // The C library lacks its converters; the reader reports the bytes.
-  std::string converted;
-  (*converter)->add(bytes, converted);
-  (*converter)->finish(converted);
-  return converted;
+Result<std::string> try_to_utf8(std::string_view bytes, std::string_view file) {
+  std::size_t valid = std::min(valid_utf8_prefix(bytes), bytes.find('\0'));
+  if (valid == bytes.size()) return std::string(without_bom(bytes));
+  return Error(ErrorKind::invalid_argument,
+               fmt::format("{}:{}: expected UTF-8 text, got the byte 0x{:02X}; save the file as UTF-8", file,
+                           std::ranges::count(bytes.substr(0, valid), '\n') + 1,
+                           static_cast<unsigned>(static_cast<unsigned char>(bytes[valid]))));
 }
 
 Result<std::unique_ptr<Converter>> Converter::open(const std::string& encoding) {

@@ -1,4 +1,5 @@
-// Converts text to UTF-8 from the encodings that Windows programs and spreadsheets write, using iconv.
+// Text files are UTF-8, with or without a byte order mark (BOM). Data files can name another encoding, which
+// iconv converts. The functions are pure.
 #pragma once
 
 #include <cstddef>
@@ -10,16 +11,12 @@
 
 namespace troupe::text {
 
-struct Encoding {
-  std::string name;          // The name that iconv uses, or empty for UTF-8.
-  std::size_t bom_size = 0;  // The size of the byte order mark (BOM), or 0 without one.
-};
-// Detects UTF-8, UTF-16 and UTF-32 by their BOM, and UTF-16 without one, from the start of a file. Pure.
-Encoding detect_encoding(std::string_view start);
+// Returns the text without a leading BOM.
+std::string_view without_bom(std::string_view text);
 
-// Converts a whole file and removes its BOM. Text that is not in a detected encoding and is not valid UTF-8
-// is read as Windows-1252. Thread-safe.
-std::string to_utf8(std::string_view bytes);
+// Returns the text of a whole file without its BOM. Fails with invalid_argument, which names the file and the
+// line, if the bytes are not UTF-8 or contain NUL, as UTF-16 does.
+Result<std::string> try_to_utf8(std::string_view bytes, std::string_view file);
 
 // Converts a stream in chunks. Invalid input becomes the byte 0xFF, so UTF-8 validation of the output finds
 // it. One thread at a time may use a converter.

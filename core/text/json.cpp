@@ -23,6 +23,8 @@ void append_escaped(std::string& out, unsigned char byte) {
 
 }  // namespace
 
+// Serving calls this for each response. nlohmann::json would copy the string twice, the escapes of fmt are
+// not those of JSON, and simdjson 3 has no public function for it.
 void append_json(std::string& out, std::string_view input) {
   out += '"';
   while (!input.empty()) {

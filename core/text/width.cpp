@@ -1,7 +1,6 @@
 #include "core/text/width.h"
 
-#include <locale.h>
-#include <wchar.h>
+#include <utf8proc.h>
 
 #include <algorithm>
 
@@ -12,14 +11,10 @@ namespace {
 
 std::size_t width_of_character(std::string_view character) {
   if (character.size() == 1) return 1;
-  static const locale_t utf8 = ::newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
-  if (utf8 == nullptr) return 1;
-  unsigned code = static_cast<unsigned char>(character[0]) & (0x7fU >> character.size());
-  for (char byte : character.substr(1)) code = code << 6 | (static_cast<unsigned char>(byte) & 0x3fU);
-  locale_t previous = ::uselocale(utf8);
-  int width = ::wcwidth(static_cast<wchar_t>(code));
-  ::uselocale(previous);
-  return width < 0 ? 1 : static_cast<std::size_t>(width);
+  utf8proc_int32_t code = 0;
+  ::utf8proc_iterate(reinterpret_cast<const utf8proc_uint8_t*>(character.data()), std::ssize(character),
+                     &code);
+  return static_cast<std::size_t>(::utf8proc_charwidth(code));
 }
 
 std::string_view first_character(std::string_view text) {
@@ -29,9 +24,6 @@ std::string_view first_character(std::string_view text) {
 }  // namespace
 
 std::size_t display_width(std::string_view text) {
-  unsigned char bits = 0;
-  for (char byte : text) bits |= static_cast<unsigned char>(byte);
-  if (bits < 0x80) return text.size();
   std::size_t width = 0;
   for (; !text.empty(); text.remove_prefix(first_character(text).size()))
     width += width_of_character(first_character(text));

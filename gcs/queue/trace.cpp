@@ -3,12 +3,13 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <charconv>
 #include <cmath>
 #include <map>
 
+#include "core/text/csv.h"
 #include "core/text/encoding.h"
 #include "core/text/strings.h"
-#include "gcs/queue/cells.h"
 
 namespace troupe::gcs {
 namespace {
@@ -17,21 +18,34 @@ constexpr double kMaxSeconds = 1e12;
 
 constexpr const char* kNeeded[] = {"job_id", "num_gpu", "submit_time", "duration"};
 
+// "Job ID" becomes job_id.
+std::string plain_column_name(std::string name) {
+  std::ranges::replace_if(
+      name, [](char c) { return c == ' ' || c == '-'; }, '_');
+  return text::lowercase(name);
+}
+
 class Reader {
  public:
   explicit Reader(std::string file) : file_(std::move(file)) {}
 
   Result<std::vector<TraceJob>> read(const std::string& text) {
-    std::size_t begin = text::detect_encoding(text).bom_size;
-    while (begin < text.size() && !error_) {
-      std::size_t end = std::min(text.find_first_of("\r\n", begin), text.size());
-      ++line_;
-      take(text.substr(begin, end - begin));
-      begin = end + (text.compare(end, 2, "\r\n") == 0 ? 2 : 1);
+    const char separator = text::csv_separator_for(file_);
+    int next_line = 1;
+    for (std::size_t begin = 0; begin < text.size() && !error_;) {
+      std::size_t end = text::read_csv_row(text, begin, separator, true, cells_);
+      std::string_view row = std::string_view(text).substr(begin, end - begin);
+      line_ = next_line;
+      next_line += static_cast<int>(std::ranges::count(row, '\n'));
+      if (end == text.npos || cells_.empty()) fail("the row has an unterminated quote");
+      take(row);
+      begin = end;
     }
     if (names_.empty()) fail("the file is empty: expected a header row with the column names");
     if (columns_.empty())
-      fail("no header row with the columns job_id, num_gpu, submit_time and duration was found");
+      fail(
+          "no header row with the columns job_id, num_gpu, submit_time and duration was found; the separator "
+          "must be a comma, or a tab in a .tsv file");
     if (!error_ && jobs_.empty()) fail("the file has no jobs after the header row");
     if (error_) return *error_;
     std::stable_sort(jobs_.begin(), jobs_.end(), [](const TraceJob& a, const TraceJob& b) {
@@ -51,17 +65,17 @@ class Reader {
           Error(ErrorKind::invalid_argument, file_ + ":" + std::to_string(std::max(1, line_)) + ": " + what);
   }
 
-  void take(const std::string& line) {
-    if (text::trim(line).find_first_not_of(",;\t") == std::string::npos) return;
-    if (columns_.empty()) return take_names(line);
-    cells_ = cells::split(line, separator_);
-    if (cells_ == names_) return;  // Concatenated files repeat the header.
+  void take(std::string_view row) {
+    for (std::string& value : cells_) value = std::string(text::trim(value));
     while (!cells_.empty() && cells_.back().empty()) cells_.pop_back();
+    if (cells_.empty()) return;
+    if (columns_.empty()) return take_names(row);
+    if (cells_ == names_) return;  // Concatenated files repeat the header.
     if (cells_.size() > names_.size())
       fail("the row has more cells than the header; quote values that contain a comma");
     TraceJob job;
     job.name = cell("job_id");
-    if (std::string name = cells::plain_name(job.name); name == "total" || name == "sum")
+    if (std::string name = plain_column_name(job.name); name == "total" || name == "sum")
       fail("a row of totals is not a job; remove it");
     if (job.name.empty()) fail("column job_id is empty");
     job.gpus = number("num_gpu", 1e6);
@@ -82,10 +96,9 @@ class Reader {
   }
 
   // A line that names none of the columns is a title.
-  void take_names(const std::string& line) {
-    separator_ = cells::separator_of(line);
-    names_ = cells::split(line, separator_);
-    for (std::size_t i = 0; i < names_.size(); ++i) columns_.emplace(cells::plain_name(names_[i]), i);
+  void take_names(std::string_view line) {
+    names_ = cells_;
+    for (std::size_t i = 0; i < names_.size(); ++i) columns_.emplace(plain_column_name(names_[i]), i);
     auto is_there = [&](const char* name) { return columns_.count(name) != 0; };
     if (std::none_of(std::begin(kNeeded), std::end(kNeeded), is_there)) return columns_.clear();
     for (const char* needed : kNeeded) {
@@ -103,13 +116,14 @@ class Reader {
     std::string text = cell(column);
     bool needed = column == "num_gpu" || column == "submit_time" || column == "duration";
     if (text.empty() && !needed) return 0;
-    Result<double> value = cells::read_number(text, separator_);
-    if (!value) {
-      fail("column " + column + ": " + value.error().message);
-    } else if (*value < min || *value > max) {
+    double value = 0;
+    auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+    if (error != std::errc() || end != text.data() + text.size() || !std::isfinite(value)) {
+      fail(fmt::format("column {}: expected a number, got \"{}\"", column, text));
+    } else if (value < min || value > max) {
       fail(fmt::format("column {}: {} is out of range ({} to {})", column, text, min, max));
     } else {
-      return *value;
+      return value;
     }
     return 0;
   }
@@ -120,7 +134,6 @@ class Reader {
 
   std::string file_;
   int line_ = 0;
-  char separator_ = ',';
   std::map<std::string, std::size_t> columns_;
   std::vector<std::string> names_, cells_;
   std::vector<TraceJob> jobs_;
@@ -130,7 +143,9 @@ class Reader {
 }  // namespace
 
 Result<std::vector<TraceJob>> read_trace(const std::string& text, const std::string& file) {
-  return Reader(file).read(text);
+  Result<std::string> decoded = text::try_to_utf8(text, file);
+  if (!decoded) return decoded.error();
+  return Reader(file).read(*decoded);
 }
 
 }  // namespace troupe::gcs

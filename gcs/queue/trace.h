@@ -21,8 +21,8 @@ struct TraceJob {
   std::int32_t priority = 0;  // priority
 };
 
-// `text` is UTF-8, with cells separated by commas, semicolons or tabs. `file` appears in errors. The result
-// is sorted by submission time, and then by ID.
+// `text` is UTF-8. Commas separate the cells, or tabs if the name of `file` ends with .tsv. The result is
+// sorted by submission time, and then by ID.
 Result<std::vector<TraceJob>> read_trace(const std::string& text, const std::string& file);
 
 }  // namespace troupe::gcs

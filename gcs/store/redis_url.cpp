@@ -5,6 +5,8 @@
 #include <charconv>
 #include <sstream>
 
+#include "core/http/message.h"
+
 namespace troupe::gcs {
 namespace {
 
@@ -21,20 +23,6 @@ Error wrong(const std::string& what) {
 bool number(const std::string& text, int least, int most, int& out) {
   auto [end, bad] = std::from_chars(text.data(), text.data() + text.size(), out);
   return bad == std::errc{} && end == text.data() + text.size() && out >= least && out <= most;
-}
-
-// A % without two hexadecimal digits stands for itself, as with other clients.
-std::string percent_decoded(const std::string& text) {
-  std::string out;
-  for (std::size_t at = 0; at < text.size(); ++at) {
-    unsigned char byte = 0;
-    const char* digits = text.data() + at + 1;
-    bool is_code = text[at] == '%' && at + 2 < text.size() &&
-                   std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2;
-    out += is_code ? static_cast<char>(byte) : text[at];
-    if (is_code) at += 2;
-  }
-  return out;
 }
 
 std::string host_and_port(const std::string& host, std::uint16_t port) {
@@ -85,15 +73,15 @@ Result<void> read_options(const std::string& query, RedisAddress& address) {
       if (!number(value, 0, 100, address.replicas))
         return wrong("has an invalid number of replicas (allowed: 0 to 100)");
     } else if (name == "sentinel_password" && !address.sentinels.empty()) {
-      address.sentinel_password = percent_decoded(value);
+      address.sentinel_password = decode_url(value);
     } else if (name == "sentinel_user" && !address.sentinels.empty()) {
-      address.sentinel_user = percent_decoded(value);
+      address.sentinel_user = decode_url(value);
     } else if (name == "ssl_ca_certs" && address.tls) {
-      address.tls->authority = percent_decoded(value);
+      address.tls->authority = decode_url(value);
     } else if (name == "ssl_certfile" && address.tls) {
-      address.tls->certificate = percent_decoded(value);
+      address.tls->certificate = decode_url(value);
     } else if (name == "ssl_keyfile" && address.tls) {
-      address.tls->key = percent_decoded(value);
+      address.tls->key = decode_url(value);
     } else {
       return wrong("has an unknown option " + name);
     }
@@ -120,7 +108,7 @@ Result<void> read_sentinels(const std::string& hosts, std::string path, RedisAdd
   if (address.sentinels.size() > kMostSentinels)
     return wrong(fmt::format("has more than {} sentinels", kMostSentinels));
   std::size_t slash = path.find('/');
-  address.master = percent_decoded(path.substr(0, slash));
+  address.master = decode_url(path.substr(0, slash));
   if (address.master.empty()) return wrong("has no master name (as set in sentinel.conf)");
   address.replicas = 1;
   return read_db(slash == path.npos ? "" : path.substr(slash + 1), address);
@@ -162,8 +150,8 @@ Result<RedisAddress> parse_redis_url(const std::string& url) {
     rest = rest.substr(at + 1);
     std::size_t colon = who.find(':');
     if (colon == std::string::npos || colon + 1 == who.size()) return wrong("has no password before the @");
-    address.user = percent_decoded(who.substr(0, colon));
-    address.password = percent_decoded(who.substr(colon + 1));
+    address.user = decode_url(who.substr(0, colon));
+    address.password = decode_url(who.substr(colon + 1));
   }
   if (rest.find('?') != std::string::npos) options = cut_after(rest, '?');
   if (local) {

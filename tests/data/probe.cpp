@@ -1,6 +1,7 @@
 // data_probe: troupe::data as a command, for the tests.
 //
 //   data_probe records [--column NAME] [--unit paragraph|document] [--encoding NAME] [--aside FILE] [--strict]
+//                      [--separator CHARACTER]
 //                      [--cpus N] [--in DIR] [--quoting none|standard] [--as-text] [--skip-damaged]
 //                      [--slow] [--equal] [--similar 0.8] PATH…    each record as JSON, then the report
 //   data_probe tokens TOKENIZER FILE                  the tokens of the whole file, a line each
@@ -53,6 +54,8 @@ int records(std::vector<std::string> words) {
       options.column(words.at(++i));
     else if (word == "--encoding")
       options.encoding(words.at(++i));
+    else if (word == "--separator")
+      options.separator(words.at(++i).at(0));
     else if (word == "--aside")
       options.bad_records_path(words.at(++i));
     else if (word == "--unit")

@@ -7,7 +7,6 @@
 #include <fstream>
 #include <utility>
 
-#include "core/text/encoding.h"
 #include "tools/troupe/command.h"
 #include "troupe/errors.h"
 
@@ -45,8 +44,7 @@ class MutedWarnings {
 };
 
 bool may_leave_directory(const std::string& content) {
-  std::string decoded = text::to_utf8(content);
-  return decoded.find_first_of("/\\~") != std::string::npos || decoded.find("..") != std::string::npos;
+  return content.find_first_of("/\\~") != std::string::npos || content.find("..") != std::string::npos;
 }
 
 void enter_scratch_directory() {

@@ -13,6 +13,7 @@
 #include "actors/data/read/record_json.h"
 #include "actors/data/steps/fields.h"
 #include "actors/data/text/utf8.h"
+#include "actors/support/nonfinite_json.h"
 #include "tests/fuzz/memory_file.h"
 #include "tests/fuzz/target.h"
 #include "troupe/errors.h"
@@ -31,6 +32,7 @@ constexpr std::uint8_t kNestedColumn = 4;
 constexpr std::uint8_t kWindows1252 = 8;
 constexpr std::uint8_t kPackAsTar = 16;
 constexpr std::uint8_t kJsonMember = 32;
+constexpr std::uint8_t kTabs = 64;
 
 // A small compressed file can expand to more text than a run has time for.
 constexpr std::size_t kMaxText = 1 << 16;
@@ -44,6 +46,7 @@ data::detail::Settings settings_of(std::uint8_t choice, std::uint8_t flags) {
   if ((flags & kColumnNames) != 0) settings.column_names = {"n", "text"};
   if ((flags & kNestedColumn) != 0) settings.column = "json.text";
   if ((flags & kWindows1252) != 0) settings.encoding = "windows-1252";
+  if ((flags & kTabs) != 0) settings.separator = '\t';
   if ((flags & kJsonMember) != 0) settings.field = "data";
   return settings;
 }
@@ -121,8 +124,7 @@ void check_fields(const std::string& json, Format format) {
   }
   std::string written = data::dump_json(record);
   require(written.find('\n') == std::string::npos, "a record is written as one line");
-  require(data::Record::accept(data::without_python_extensions(written)),
-          "a written record is valid for Python");
+  require(data::Record::accept(quote_nonfinite(written)), "a written record is valid for Python");
   require(data::dump_json(data::parse_json(written)) == written, "a written record reads back unchanged");
   if (!record.is_object()) return;
   apply_field_steps(record);
@@ -221,8 +223,8 @@ std::vector<Input> seeds() {
   std::vector<Input> all;
   for (std::uint8_t flags : {std::uint8_t{0}, kFields}) {
     all.push_back(seed(Format::csv, flags, csv));
-    all.push_back(seed(Format::by_name, flags, "n\ttext\n1\t\"a\n2\tb\"\n3\tc\n"));
-    all.push_back(seed(Format::csv, flags | kColumnNames | kWindows1252, "1;caf\xe9\r2;b\r"));
+    all.push_back(seed(Format::by_name, flags | kTabs, "n\ttext\n1\t\"a\n2\tb\"\n3\tc\n"));
+    all.push_back(seed(Format::csv, flags | kColumnNames | kWindows1252, "1,caf\xe9\r\n2,b\r\n"));
     all.push_back(seed(Format::by_name, flags, lines));
     all.push_back(seed(Format::json_lines, flags,
                        "[\n {\n  \"text\": \"a\\\"]\",\n  \"n\": [1]\n },\n {\"text\": \"b\"}\n]\n"));

@@ -10,7 +10,6 @@
 #include "actors/jobs/slurm_layout.h"
 #include "actors/support/checked.h"
 #include "core/os/files.h"
-#include "core/text/encoding.h"
 #include "core/text/strings.h"
 #include "gcs/queue/trace.h"
 #include "runtime/slurm/hostlist.h"
@@ -113,7 +112,7 @@ void read_fleet(const std::string& file, const std::string&) {
 }
 
 void read_trace(const std::string& file, const std::string&) {
-  auto jobs = gcs::read_trace(text::to_utf8(checked(read_file(file))), file);
+  auto jobs = gcs::read_trace(checked(read_file(file)), file);
   if (!jobs) throw tools::Failed(jobs.error());
   require(std::ranges::is_sorted(*jobs, {}, &gcs::TraceJob::submitted), "jobs are in submission order");
   for (const gcs::TraceJob& job : *jobs) require(job.duration >= 0 && job.gpus >= 0, "amounts are >= 0");
@@ -203,7 +202,7 @@ kubernetes: {server: "https://a:6443", token_file: data.jsonl, ca_file: data.jso
       file_input('t',
                  "job_id,num_gpu,submit_time,duration,queue,priority\n1,8,0,60.5,a,2\n\"b c\",0.5,9,1,b,0\n"),
       file_input('t',
-                 "\xEF\xBB\xBFJobs\r\njob_id;num_gpu;num_cpu;submit_time;duration\r\n2;1;4;1,5;1.000,5\r\n")};
+                 "\xEF\xBB\xBFJobs\r\njob_id,num_gpu,num_cpu,submit_time,duration\r\n2,1,4,1.5,1000.5\r\n")};
 }
 
 const bool kIsRegistered = register_target({"scheduling", run, seeds});

@@ -9,6 +9,7 @@
 #include "actors/workflow/definition.h"
 #include "tests/fuzz/target.h"
 #include "troupe/errors.h"
+#include "troupe/text.h"
 
 namespace troupe::fuzz::settings_target {
 namespace {
@@ -81,8 +82,7 @@ void read_tree(const std::string& text) {
 }  // namespace
 
 void run(std::span<const std::uint8_t> input) {
-  std::string text = text::to_utf8(text_of(input));
-  try_reading([&] { read_tree(text); });
+  try_reading([&] { read_tree(text::to_utf8(text_of(input), kFile)); });
 }
 
 std::vector<Input> seeds() {

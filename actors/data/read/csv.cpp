@@ -1,25 +1,15 @@
-// Parses CSV (RFC 4180) as spreadsheets write it.
+// Turns the rows of a CSV file into records.
 #include <fmt/core.h>
 
 #include <algorithm>
 
 #include "actors/data/read/records.h"
 #include "actors/data/text/utf8.h"
+#include "core/text/csv.h"
 #include "troupe/text.h"
 
 namespace troupe::data {
 namespace {
-
-// Returns the position after the quoted string that starts at `at`, or npos if it is unterminated.
-std::size_t end_of_quote(std::string_view text, std::size_t at, std::string& cell) {
-  for (;; cell += '"') {
-    std::size_t quote = text.find('"', ++at);
-    if (quote == text.npos) return text.npos;
-    cell += text.substr(at, quote - at);
-    at = quote + 1;
-    if (at == text.size() || text[at] != '"') return at;
-  }
-}
 
 // Returns whether a quoted row of a TSV file could also be several rows without quoting.
 bool may_be_unquoted_rows(std::string_view row, const Layout& layout) {
@@ -56,30 +46,7 @@ std::string row_as_json(std::string_view row, const std::vector<std::string>& ce
 
 std::size_t read_row(std::string_view text, std::size_t at, const Layout& layout,
                      std::vector<std::string>& cells) {
-  const char separator = layout.separator;
-  auto end_of_cell = [&](std::size_t from) {
-    while (from < text.size() && text[from] != separator && text[from] != '\n') ++from;
-    return from;
-  };
-  for (cells.clear();;) {
-    std::size_t first = text.find_first_not_of(' ', at), end = end_of_cell(at);
-    std::string cell(text.substr(at, end - at)), quoted;
-    if (cell.ends_with('\r')) cell.pop_back();
-    if (layout.quoting != Quoting::none && first < end && text[first] == '"') {
-      std::size_t behind = end_of_quote(text, first, quoted);
-      if (behind == text.npos) return behind;
-      if (is_blank(text.substr(behind, end_of_cell(behind) - behind))) {
-        cell = std::move(quoted);
-        end = end_of_cell(behind);
-      } else if (quoted.find('\n') != quoted.npos) {
-        cells.clear();
-        return text.find('\n', at) + 1;
-      }  // Otherwise, the quotes are part of the text, as in: "Yes" she said
-    }
-    cells.push_back(std::move(cell));
-    at = end;
-    if (at == text.size() || text[at++] != separator) return at;
-  }
+  return text::read_csv_row(text, at, layout.separator, layout.quoting != Quoting::none, cells);
 }
 
 std::size_t end_of_open_row(std::string_view text, std::size_t at, const Layout& layout) {

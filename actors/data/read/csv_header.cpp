@@ -1,17 +1,20 @@
-// Finds the header and the separator of a CSV file.
+// Finds the header of a CSV file.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <map>
 
 #include "actors/data/read/records.h"
+#include "actors/data/text/utf8.h"
 #include "actors/support/checked.h"
+#include "core/text/json.h"
 #include "core/text/strings.h"
 
 namespace troupe::data {
 namespace {
 
 constexpr std::size_t kMaxShownHeaderBytes = 300;
+constexpr std::string_view kCommonSeparators = ",;\t|";
 
 // Some files have their headers in capitals.
 bool is_named(std::string_view cell, const std::string& column) {
@@ -67,37 +70,34 @@ CsvHeader find_header(std::string_view text, Layout layout, char separator, std:
   return header;
 }
 
-// Sets the separator with which most of the first rows have the same number of cells, and that number.
-void choose_separator(std::string_view text, Layout& layout) {
-  Layout candidate = layout;
-  std::pair<std::size_t, std::size_t> best{0, 1};  // The number of rows, and their width.
-  for (char separator : {layout.separator, ',', ';', '\t', '|'}) {
-    if (layout.has_fixed_separator && separator != layout.separator) continue;
-    candidate.separator = separator;
-    std::map<std::size_t, std::size_t> rows_by_width;
-    std::vector<std::string> cells;
-    for (std::size_t at = 0, row = 0; row < kMaxHeaderRow && at < text.size(); ++row) {
-      at = read_row(text, at, candidate, cells);
-      if (at != text.npos) ++rows_by_width[cells.size()];
-    }
-    for (auto [width, rows] : rows_by_width) {
-      bool is_expected = layout.names.empty() || width == layout.names.size();
-      if (width < 2 || !is_expected || rows < rows_by_width[1] || std::pair(rows, width) <= best) continue;
-      best = {rows, width};
-      layout.separator = separator;
-    }
+// Returns how many of the first rows have the most common width above one cell, and that width.
+std::pair<std::size_t, std::size_t> table_shape(std::string_view text, Layout layout, char separator) {
+  layout.separator = separator;
+  std::map<std::size_t, std::size_t> rows_by_width;
+  std::vector<std::string> cells;
+  for (std::size_t at = 0, row = 0; row < kMaxHeaderRow && at < text.size(); ++row) {
+    at = read_row(text, at, layout, cells);
+    if (at != text.npos) ++rows_by_width[cells.size()];
   }
-  layout.cells = static_cast<std::uint32_t>(best.second);
+  std::pair<std::size_t, std::size_t> shape{0, 1};
+  for (auto [width, rows] : rows_by_width) {
+    bool is_expected = layout.names.empty() || width == layout.names.size();
+    if (width > 1 && is_expected && rows >= rows_by_width[1]) shape = std::max(shape, {rows, width});
+  }
+  return shape;
 }
 
-// In prose, a space follows each semicolon.
-bool is_punctuation(std::string_view text, char separator) {
-  std::size_t at = 0;
-  std::string_view line = next_line(text, at);
-  std::size_t found = line.find(separator);
-  for (std::size_t next = found; next != line.npos; next = line.find(separator, next + 1))
-    if (!line.substr(next + 1).starts_with(' ')) return false;
-  return separator == ';' && found != line.npos;
+// Otherwise, a file with semicolons would be read as one column.
+void check_separator(std::string_view text, const Layout& layout) {
+  if (layout.has_fixed_separator) return;
+  for (char other : kCommonSeparators) {
+    if (table_shape(text, layout, other) <= table_shape(text, layout, layout.separator)) continue;
+    throw_invalid(
+        "is read with the separator {0}, but its rows seem to use {1}; set the separator with read.separator "
+        "in a "
+        "pipeline file, ReadOptions().separator() in C++, or the delimiter of parse_options in Python",
+        text::quote_json({&layout.separator, 1}), text::quote_json({&other, 1}));
+  }
 }
 
 // Names empty and repeated columns as pandas does.
@@ -116,7 +116,7 @@ std::vector<std::string> unique_names(const std::vector<std::string>& cells) {
 }  // namespace
 
 bool starts_with_header(std::string_view text, const Layout& layout) {
-  return std::ranges::any_of(std::string_view(",;\t|"), [&](char separator) {
+  return std::ranges::any_of(kCommonSeparators, [&](char separator) {
     CsvHeader header = find_header(text, layout, separator, 1);
     // In prose, a space follows the comma.
     return header.layout.cells > 1 &&
@@ -125,29 +125,23 @@ bool starts_with_header(std::string_view text, const Layout& layout) {
 }
 
 std::size_t read_header(std::string_view begin, Layout& layout) {
-  CsvHeader best{layout};
-  std::string names;
-  bool is_in_table = false;
-  for (char separator : {layout.separator, ',', ';', '\t', '|'}) {
-    CsvHeader header = find_header(begin, layout, separator, kMaxHeaderRow);
-    if (names.empty()) names = header.first_row.substr(0, kMaxShownHeaderBytes);
-    is_in_table |= header.is_in_table;
-    if (header.layout.cells > best.layout.cells) best = std::move(header);
+  CsvHeader header = find_header(begin, layout, layout.separator, kMaxHeaderRow);
+  if (header.end > 0) {
+    layout = std::move(header.layout);
+    return header.end;
   }
-  if (names.empty()) names = text::trim(begin.substr(0, std::min(begin.find('\n'), kMaxShownHeaderBytes)));
-  if (best.end == 0)
-    throw_invalid(
-        "has no column \"{}\" in its {}: {}; select a column with "
-        "ReadOptions().column(){}",
-        layout.column, is_in_table ? "header" : fmt::format("first {} rows, which start with", kMaxHeaderRow),
-        names, is_in_table ? ", or add an empty row after that row if it is a title" : "");
-  layout = best.layout;
-  return best.end;
+  check_separator(begin, layout);
+  std::string_view names = header.first_row;
+  if (names.empty()) names = begin.substr(0, begin.find('\n'));
+  throw_invalid("has no column \"{}\" in its {}: {}; select a column with ReadOptions().column(){}",
+                layout.column,
+                header.is_in_table ? "header" : fmt::format("first {} rows, which start with", kMaxHeaderRow),
+                text::trim(names.substr(0, kMaxShownHeaderBytes)),
+                header.is_in_table ? ", or add an empty row after that row if it is a title" : "");
 }
 
 std::size_t read_any_header(std::string_view begin, Layout& layout) {
-  const char default_separator = layout.separator;
-  choose_separator(begin, layout);
+  const std::size_t width = table_shape(begin, layout, layout.separator).second;
   std::vector<std::string> cells;
   for (std::size_t at = 0, row = 0; row < kMaxHeaderRow && at < begin.size(); ++row) {
     at = read_row(begin, at, layout, cells);
@@ -156,12 +150,12 @@ std::size_t read_any_header(std::string_view begin, Layout& layout) {
     bool is_column_name =
         cells.size() == 1 && (is_named(cells[0], layout.column) ||
                               cells[0].find_first_not_of("abcdefghijklmnopqrstuvwxyz_") == std::string::npos);
-    is_column_name |= cells.size() == 1 && layout.separator != default_separator &&
-                      is_punctuation(begin.substr(at), layout.separator);
     while (!cells.empty() && is_blank(cells.back())) cells.pop_back();
-    bool is_title = cells.size() == 1 && layout.cells > 1 && !is_column_name;
-    if (is_column_name && !cells.empty()) layout.separator = default_separator;
+    bool is_title = cells.size() == 1 && width > 1 && !is_column_name;
     if (cells.empty() || is_title) continue;
+    if (!is_column_name) check_separator(begin, layout);
+    if (std::string_view header = begin.substr(0, at); !is_utf8(header))
+      throw_invalid("has a header with {}", describe_invalid_utf8(header));
     layout.cells = static_cast<std::uint32_t>(cells.size());
     layout.is_spaced = cells.size() > 1 && cells[1].starts_with(' ');
     layout.names = unique_names(cells);
@@ -171,7 +165,7 @@ std::size_t read_any_header(std::string_view begin, Layout& layout) {
 }
 
 void apply_column_names(std::string_view begin, Layout& layout) {
-  choose_separator(begin, layout);
+  check_separator(begin, layout);
   layout.cells = static_cast<std::uint32_t>(layout.names.size());
   if (layout.has_fields) return;
   auto column = find_column(layout.names, layout.column);

@@ -73,7 +73,7 @@ CardConfig read_card_config(const Section& section) {
 }  // namespace
 
 std::vector<CardConfig> parse_dataset_card(const std::string& text, const std::string& path) {
-  std::string yaml = front_matter_of(text::to_utf8(text));
+  std::string yaml = front_matter_of(text::to_utf8(text, path));
   if (yaml.find("configs") == yaml.npos) return {};
   YamlNode tree = settings::parse_yaml(yaml, path);
   const YamlNode* list = tree.find("configs");

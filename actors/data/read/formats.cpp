@@ -7,6 +7,7 @@
 
 #include "actors/data/read/json_syntax.h"
 #include "actors/data/text/utf8.h"
+#include "core/text/csv.h"
 #include "core/text/strings.h"
 
 namespace troupe::data {
@@ -55,7 +56,11 @@ bool has_extension(std::string_view name, std::initializer_list<std::string_view
 std::string unsupported_format(std::string_view head, bool has_known_encoding) {
   for (const Signature& signature : kSignatures)
     if (head.starts_with(signature.bytes)) return signature.problem;
-  if (!has_known_encoding && looks_binary(head)) return "is a binary file, but only text can be read";
+  if (has_known_encoding) return {};
+  if (head.starts_with("\xFF\xFE") || head.starts_with("\xFE\xFF"))
+    return "is not UTF-8: line 1 has the byte order mark of UTF-16; " + encoding_remedy("utf-16");
+  if (looks_binary(head))
+    return "is a binary file, but only text can be read; " + encoding_remedy("utf-16le");
   return {};
 }
 
@@ -86,14 +91,13 @@ Layout detect_layout(const std::string& path, std::string_view head, const detai
   layout.has_fields = settings.has_fields;
   layout.names = settings.column_names;
   layout.has_fixed_separator = settings.separator != 0;
-  if (layout.has_fixed_separator) layout.separator = settings.separator;
+  std::string name = uncompressed_name(path);
+  layout.separator = layout.has_fixed_separator ? settings.separator : text::csv_separator_for(name);
   if (layout.format != Format::by_name) return layout;
   if (layout.unit == Unit::document && layout.names.empty()) {
     layout.format = Format::text;
     return layout;
   }
-  std::string name = uncompressed_name(path);
-  if (name.ends_with(".tsv")) layout.separator = '\t';
   bool may_be_records = layout.unit == Unit::line;
   if (has_extension(name, {".csv", ".tsv"}) || !layout.names.empty()) {
     layout.format = Format::csv;

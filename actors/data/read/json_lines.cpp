@@ -3,9 +3,10 @@
 
 #include <algorithm>
 
-#include "actors/data/read/json_syntax.h"
+#include "actors/data/read/record_json.h"
 #include "actors/data/read/records.h"
 #include "actors/data/text/utf8.h"
+#include "actors/support/nonfinite_json.h"
 
 namespace troupe::data {
 namespace {
@@ -22,11 +23,11 @@ std::string read_text(simdjson::dom::parser& parser, std::string_view line, cons
   simdjson::dom::element record, value;
   if (!is_utf8(line)) return {};  // Invalid UTF-8 is reported later, as it is for plain text.
   auto error = parser.parse(line.data(), line.size()).get(record);
-  bool is_rewritten = error != simdjson::SUCCESS;
-  if (is_rewritten && parser.parse(without_python_extensions(line)).get(record) != simdjson::SUCCESS) {
+  if (error != simdjson::SUCCESS) error = parser.parse(quote_nonfinite(line, "[\"", "\"]")).get(record);
+  if (error != simdjson::SUCCESS) {
     bool is_part = line.find_first_not_of("[]{},") == line.npos;
     return is_part ? "the line is part of a multi-line JSON value; use `jq -c` to write one record per line"
-                   : fmt::format("invalid JSON: {}", simdjson::error_message(error));
+                   : describe_json_error(error);
   }
   if (record.is_array()) return "the line is a JSON array; use `jq -c .[]` to write one record per line";
   if (!record.is_object()) return "the line is not a JSON object";
@@ -40,8 +41,6 @@ std::string read_text(simdjson::dom::parser& parser, std::string_view line, cons
   }
   std::string_view found;
   if (value.get(found) != simdjson::SUCCESS) return fmt::format("the field \"{}\" is not a string", column);
-  if (is_rewritten && found.find('\0') != found.npos)
-    return fmt::format("the field \"{}\" contains an unpaired surrogate or a NUL character", column);
   text = found;
   return {};
 }

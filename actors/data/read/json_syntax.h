@@ -1,4 +1,4 @@
-// Converts the JSON that Python's tools write to the JSON Lines that the parser accepts.
+// Converts JSON arrays and indented objects to the JSON Lines that the parser accepts.
 #pragma once
 
 #include <cstddef>
@@ -14,14 +14,6 @@ namespace troupe::data {
 bool is_json_document(std::string_view head);
 // Returns whether the start of a file shows JSON objects in any layout. Pure.
 bool has_json_records(std::string_view head);
-
-// Replaces the values that json.dumps() writes but the parser rejects. NaN, Infinity and numbers of any size
-// become small numbers, and an unpaired surrogate becomes \u0000. Invalid syntax stays invalid. Pure.
-std::string without_python_extensions(std::string_view line);
-
-// Replaces the same values by {TAG: TEXT}, where the string TEXT holds the original JSON, which may be
-// invalid. The tag must not need escapes. Pure.
-std::string with_tagged_extensions(std::string_view line, std::string_view tag);
 
 // Rewrites a stream of JSON arrays or indented objects so that each record is on one line. A record keeps its
 // line number unless it shares a line with another record.

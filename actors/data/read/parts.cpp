@@ -125,7 +125,7 @@ std::string read_lines(const std::string& path, std::uint64_t begin, std::uint64
         "see the same file, and it must not be modified",
         path);
   if (begin == 0) {
-    text.erase(0, text::detect_encoding(text).bom_size);
+    text.erase(0, text.size() - text::without_bom(text).size());
   } else {
     std::size_t first = text.find('\n');
     if (first == text.npos || from + first + 1 >= end) return {};

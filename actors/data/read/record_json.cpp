@@ -8,8 +8,8 @@
 #include <optional>
 #include <random>
 
-#include "actors/data/read/json_syntax.h"
 #include "actors/data/text/utf8.h"
+#include "actors/support/nonfinite_json.h"
 #include "troupe/text.h"
 
 namespace troupe::data {
@@ -18,7 +18,6 @@ namespace {
 namespace dom = simdjson::dom;
 
 constexpr std::string_view kBytesKey = "$bytes";
-constexpr std::uint8_t kRawJsonSubtype = 'j';
 // Looking for a repeated key takes quadratic time, so larger objects keep both values.
 constexpr std::size_t kMaxCheckedFields = 256;
 
@@ -35,7 +34,7 @@ std::optional<Record> decode_base64(std::string_view text) {
 }
 
 // The tag is random, so that no object in the data is mistaken for a tagged value.
-std::string_view raw_json_tag() {
+std::string_view nonfinite_tag() {
   static const std::string tag = [] {
     std::random_device random;
     return fmt::format("{:08x}{:08x}{:08x}", random(), random(), random());
@@ -43,17 +42,16 @@ std::string_view raw_json_tag() {
   return tag;
 }
 
-Record decode_raw_json(std::string_view text) {
+Record decode_nonfinite(std::string_view text) {
   if (text == "NaN") return std::nan("");
-  if (text.ends_with("Infinity")) return text.starts_with('-') ? -HUGE_VAL : HUGE_VAL;
-  return Record::binary({text.begin(), text.end()}, kRawJsonSubtype);
+  return text.starts_with('-') ? -HUGE_VAL : HUGE_VAL;
 }
 
 Record to_record(dom::element value, bool has_tags);
 
 Record object_to_record(dom::object object, bool has_tags) {
   if (std::string_view text; object.size() == 1) {
-    if (has_tags && object[raw_json_tag()].get(text) == simdjson::SUCCESS) return decode_raw_json(text);
+    if (has_tags && object[nonfinite_tag()].get(text) == simdjson::SUCCESS) return decode_nonfinite(text);
     if (object[kBytesKey].get(text) == simdjson::SUCCESS)
       if (auto bytes = decode_base64(text)) return std::move(*bytes);
   }
@@ -117,16 +115,17 @@ Record parse_json(std::string_view json) {
   dom::element root;
   auto error = parser.parse(json.data(), json.size()).get(root);
   if (error == simdjson::SUCCESS) return to_record(root, false);
-  // Tagged values are written back as they are, so their syntax is checked first.
-  if (parser.parse(without_python_extensions(json)).error() == simdjson::SUCCESS &&
-      parser.parse(with_tagged_extensions(json, raw_json_tag())).get(root) == simdjson::SUCCESS)
-    return to_record(root, true);
-  throw MalformedRecord(fmt::format("invalid JSON: {}", simdjson::error_message(error)));
+  error = parser.parse(quote_nonfinite(json, fmt::format("{{\"{}\":\"", nonfinite_tag()), "\"}")).get(root);
+  if (error != simdjson::SUCCESS) throw MalformedRecord(describe_json_error(error));
+  return to_record(root, true);
 }
 
-bool is_opaque(const Record& value) {
-  return value.is_binary() && value.get_binary().has_subtype() &&
-         value.get_binary().subtype() == kRawJsonSubtype;
+std::string describe_json_error(int simdjson_error) {
+  auto error = static_cast<simdjson::error_code>(simdjson_error);
+  std::string message = fmt::format("invalid JSON: {}", simdjson::error_message(error));
+  if (error == simdjson::NUMBER_ERROR) message += "; an integer beyond 64 bits must be a string";
+  if (error == simdjson::STRING_ERROR) message += "; look for an invalid escape or an unpaired surrogate";
+  return message;
 }
 
 void append_json(const Record& value, std::string& to) {
@@ -146,7 +145,7 @@ void append_json(const Record& value, std::string& to) {
   } else if (value.is_binary()) {
     const auto& binary = value.get_binary();
     std::string_view bytes(reinterpret_cast<const char*>(binary.data()), binary.size());
-    to += is_opaque(value) ? std::string(bytes) : bytes_as_json(bytes);
+    to += bytes_as_json(bytes);
   } else if (value.is_number_float()) {
     append_double(value.get<double>(), to);
   } else if (value.is_number_unsigned()) {

@@ -1,7 +1,7 @@
 // Converts between records and the JSON that Python's json module reads and writes. Thread-safe.
 //
 // That JSON can have NaN and Infinity, and {"$bytes": BASE64} stands for binary data. Integers beyond 64 bits
-// and strings with unpaired surrogates are kept as opaque binary values, and are written back unchanged.
+// and strings with unpaired surrogates are malformed.
 #pragma once
 
 #include <stdexcept>
@@ -18,7 +18,7 @@ struct MalformedRecord : std::runtime_error {
 };
 
 Record parse_json(std::string_view json);  // Throws MalformedRecord.
-bool is_opaque(const Record& value);
+std::string describe_json_error(int simdjson_error);
 // These throw MalformedRecord for invalid UTF-8.
 void append_json(const Record& value, std::string& to);
 std::string dump_json(const Record& value);

@@ -23,10 +23,10 @@ struct Layout {
   std::uint32_t cell = 0, cells = 0;  // The index of the text's column, and the number of columns.
   bool is_spaced = false;  // The header has a space after each separator, so that space is not data.
   Quoting quoting = Quoting::automatic;
-  bool has_fields = false;         // CSV and JSON give whole JSON objects instead of one column.
-  std::vector<std::string> names;  // The CSV columns, from the header or from the settings.
-  std::string partition;           // File::partition
-  bool has_fixed_separator = false;
+  bool has_fields = false;           // CSV and JSON give whole JSON objects instead of one column.
+  std::vector<std::string> names;    // The CSV columns, from the header or from the settings.
+  std::string partition;             // File::partition
+  bool has_fixed_separator = false;  // The settings name it, so the rows are not checked for another one.
 };
 
 struct RawRecord {
@@ -39,13 +39,13 @@ using OnRecord = std::function<void(RawRecord&& record)>;
 
 // Returns whether the first row looks like a CSV header that has the column.
 bool starts_with_header(std::string_view text, const Layout& layout);
-// Finds the CSV header, which may be below a title, and the separator. Returns the position after the header.
-// Throws InvalidArgument if no row has the column.
+// Finds the CSV header, which may be below a title. Returns the position after the header.
+// Throws InvalidArgument if no row has the column, or if the rows have another separator.
 std::size_t read_header(std::string_view begin, Layout& layout);
 
 // Like read_header(), but for a file whose columns are not known. Skips title rows, which have one cell.
 std::size_t read_any_header(std::string_view begin, Layout& layout);
-// Finds the separator of a CSV file without a header. InvalidArgument: layout.names lacks the column.
+// For a CSV file without a header. InvalidArgument: layout.names lacks the column.
 void apply_column_names(std::string_view begin, Layout& layout);
 
 // Returns the end of the last complete record, or 0 if there is none.
@@ -53,8 +53,7 @@ std::size_t end_of_records(std::string_view text, const Layout& layout);
 // The text must begin and end at record boundaries.
 void each_record(std::string_view text, const Layout& layout, const OnRecord& on_record);
 
-// Returns the position after the row that starts at `at`, or npos if a quote is still open at the end of the
-// text. A row whose quote would swallow the following rows ends with its line, and has no cells.
+// Calls text::read_csv_row() with the separator and the quoting of the layout.
 std::size_t read_row(std::string_view text, std::size_t at, const Layout& layout,
                      std::vector<std::string>& cells);
 

@@ -2,13 +2,13 @@
 
 #include <fmt/core.h>
 
-#include <algorithm>
 #include <fstream>
 #include <utility>
 
 #include "actors/data/read/containers.h"
 #include "actors/data/read/formats.h"
-#include "troupe/errors.h"
+#include "actors/data/text/utf8.h"
+#include "actors/support/checked.h"
 
 namespace troupe::data {
 namespace {
@@ -37,6 +37,16 @@ void check_expected_container(const File& file, Format requested, std::optional<
     reject_file(file.path, fmt::format("does not start like a file in {} format", format_name(expected)));
 }
 
+// Both kinds of files are valid UTF-8, and would give wrong records.
+void check_first_line(const File& file, std::string_view head) {
+  if (head.substr(0, 2).find('\0') != head.npos)
+    reject_file(file.path,
+                "is not UTF-8: line 1 has a NUL byte, as UTF-16 does; " + encoding_remedy("utf-16le"));
+  std::size_t first_return = head.find('\r');
+  if (head.find('\n') == head.npos && first_return != head.npos && first_return + 1 < head.size())
+    reject_file(file.path, "has CR line endings, but they must be LF or CRLF; convert it with mac2unix");
+}
+
 }  // namespace
 
 TextFile::TextFile(const File& file, const detail::Settings& settings) {
@@ -51,30 +61,20 @@ TextFile::TextFile(const File& file, const detail::Settings& settings) {
     return;
   }
   const std::string begin = bytes_->read_up_to(kReadSize);
-  const std::string& encoding = settings.encoding;
-  text::Encoding found = text::detect_encoding(begin);
-  bool has_known_encoding = found.bom_size > 0 || !found.name.empty() || !encoding.empty();
-  if (std::string problem = unsupported_format(begin, has_known_encoding); !problem.empty())
+  // A byte order mark shows that this file is UTF-8, even if the other files of the input are not.
+  bool has_bom = text::without_bom(begin).size() < begin.size();
+  if (std::string problem = unsupported_format(begin, has_bom || !settings.encoding.empty());
+      !problem.empty())
     reject_file(file.path, problem);
   check_expected_container(file, settings.format, container_);
-  if (found.bom_size == 0 && !encoding.empty()) found.name = encoding;
-  if (!found.name.empty()) {
-    auto converter = text::Converter::open(found.name);
-    if (!converter) throw_failure(converter.error());
-    converter_ = *std::move(converter);
-  }
-  take(std::string_view(begin).substr(found.bom_size), begin_);
-  std::size_t first_return = begin_.find('\r');
-  has_old_lines_ =
-      begin_.find('\n') == begin_.npos && first_return != begin_.npos &&
-      (begin.size() < kReadSize || first_return + 1 < begin_.size());  // A \n may follow in the next read.
-  if (has_old_lines_) std::replace(begin_.begin(), begin_.end(), '\r', '\n');
+  if (!has_bom && !settings.encoding.empty()) converter_ = checked(text::Converter::open(settings.encoding));
+  take(begin, begin_);
+  begin_ = std::string(text::without_bom(begin_));
+  check_first_line(file, begin_);
 }
 
 void TextFile::take(std::string_view bytes, std::string& to) {
-  std::size_t size = to.size();
   converter_ ? converter_->add(bytes, to) : void(to += bytes);
-  if (has_old_lines_) std::replace(to.begin() + static_cast<std::ptrdiff_t>(size), to.end(), '\r', '\n');
 }
 
 bool TextFile::read(std::string& to) {

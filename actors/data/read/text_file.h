@@ -23,7 +23,7 @@ class TextFile {
   std::string_view head() const { return begin_; }  // The first text, until read() is called.
   bool read(std::string& to);                       // Appends more text. Returns false at the end.
   // Returns whether the stored bytes are the text, apart from a BOM, so that reading can start at any line.
-  bool is_plain() const { return bytes_->is_local_file() && !converter_ && !has_old_lines_; }
+  bool is_plain() const { return bytes_->is_local_file() && !converter_; }
   std::uint64_t position() const { return bytes_->position(); }
 
  private:
@@ -33,7 +33,6 @@ class TextFile {
   std::optional<Format> container_;
   std::string begin_;  // Text that has been read ahead.
   std::unique_ptr<text::Converter> converter_;
-  bool has_old_lines_ = false;  // The lines end with \r alone.
 };
 
 }  // namespace troupe::data

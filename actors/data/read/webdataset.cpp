@@ -25,7 +25,7 @@ bool is_one_of(std::string_view name, std::initializer_list<std::string_view> na
 std::string member_as_json(std::string_view extension, std::string_view content) {
   extension.remove_prefix(extension.rfind('.') + 1);
   if (is_one_of(extension, {"txt", "text", "transcript", "md", "html"}) && is_utf8(content))
-    return text::quote_json(content.substr(content.starts_with("\xEF\xBB\xBF") ? 3 : 0));
+    return text::quote_json(text::without_bom(content));
   if (is_one_of(extension, {"json", "cls", "cls2", "index", "inx", "id"})) {
     try {
       return dump_json(parse_json(content));

@@ -1,10 +1,12 @@
 #include "actors/data/records/file_sections.h"
 
+#include <fmt/core.h>
+
 namespace troupe::data {
 
 ReadOptions read_input_keys(const settings::Section& read, ReadOptions options) {
-  read.expect({"format", "unit", "field", "ignore", "encoding", "quoting", "column_names", "strict",
-               "skip_damaged_files", "bad_records_path"});
+  read.expect({"format", "unit", "field", "ignore", "encoding", "separator", "quoting", "column_names",
+               "strict", "skip_damaged_files", "bad_records_path"});
   options.format(choice_of(read, "format",
                            {"auto", "text", "jsonl", "csv", "parquet", "arrow", "webdataset", "wet", "media"},
                            {Format::by_name, Format::text, Format::json_lines, Format::csv, Format::parquet,
@@ -14,6 +16,14 @@ ReadOptions read_input_keys(const settings::Section& read, ReadOptions options) 
   options.quoting(choice_of(read, "quoting", {"auto", "standard", "none"},
                             {Quoting::automatic, Quoting::standard, Quoting::none}));
   options.encoding(read.text("encoding")).column_names(read.texts("column_names"));
+  if (read.has("separator")) {
+    std::string separator = read.text("separator");
+    if (separator.size() != 1 || separator.find_first_of("\"\r\n") == 0)
+      read.fail(
+          fmt::format(R"(separator must be one ASCII character, such as ";" or "\t", got "{}")", separator),
+          read.node("separator"));
+    options.separator(separator[0]);
+  }
   options.field(read.text("field")).ignore(read.texts("ignore"));
   if (read.boolean("strict", false)) options.strict();
   if (read.boolean("skip_damaged_files", false)) options.skip_damaged_files();

@@ -22,12 +22,18 @@ std::size_t unfinished(std::string_view text) {
   return 0;
 }
 
+std::string encoding_remedy(std::string_view example) {
+  return fmt::format(
+      "if the file uses another encoding, set it, for example with ReadOptions().encoding(\"{}\") in C++ or "
+      "read.encoding in a pipeline file",
+      example);
+}
+
 std::string describe_invalid_utf8(std::string_view text) {
   std::size_t at = text::valid_utf8_prefix(text);
-  return fmt::format(
-      "invalid UTF-8: byte {} is 0x{:02X}; if the file uses another encoding, set it, for example with "
-      "ReadOptions().encoding(\"windows-1252\") in C++ or read.encoding in a pipeline file",
-      at + 1, static_cast<unsigned>(static_cast<unsigned char>(text[at])));
+  return fmt::format("invalid UTF-8: byte {} is 0x{:02X}; {}", at + 1,
+                     static_cast<unsigned>(static_cast<unsigned char>(text[at])),
+                     encoding_remedy("windows-1252"));
 }
 
 bool has_unassigned_character(std::string_view text) {

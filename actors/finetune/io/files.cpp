@@ -9,7 +9,7 @@ namespace troupe::finetune {
 
 std::string read_text_file(const std::filesystem::path& path) {
   constexpr std::size_t kMaxSize = 16 << 20;
-  return text::to_utf8(checked(read_file(path, kMaxSize)));
+  return text::to_utf8(checked(read_file(path, kMaxSize)), path.string());
 }
 
 Json read_json_object(const std::filesystem::path& path) {

@@ -9,7 +9,7 @@ namespace troupe::finetune {
 
 using Json = nlohmann::ordered_json;
 
-// Accepts a byte order mark and UTF-16, and at most 16 MiB.
+// Accepts at most 16 MiB of UTF-8, with or without a byte order mark.
 std::string read_text_file(const std::filesystem::path& path);
 Json read_json_object(const std::filesystem::path& path);
 // The file is replaced in one step.

@@ -19,6 +19,7 @@
 #include "actors/support/settings/section.h"
 #include "core/os/files.h"
 #include "core/text/strings.h"
+#include "troupe/text.h"
 
 namespace troupe::serve {
 namespace {
@@ -139,7 +140,7 @@ std::string read_warmup_file(const Section& all, const YamlNode& item) {
                          error ? " (" + error.message() + ")" : ""),
              item);
   }
-  return text::to_utf8(checked(read_file(path)));
+  return text::to_utf8(checked(read_file(path)), path.string());
 }
 
 // Each request is the name of a JSON file, or the request itself.
@@ -337,7 +338,7 @@ std::string checked_route_prefix(std::string prefix, const char* field) {
 DeploymentConfig read_config(const std::string& text, const std::string& file) {
   if (text.size() > kLongestFile)
     throw_invalid("{} is too large for a deployment file (maximum: 1MiB)", file);
-  YamlNode tree = settings::parse_yaml(text::to_utf8(text), file);
+  YamlNode tree = settings::parse_yaml(text::to_utf8(text, file), file);
   Section all(tree, file, "a deployment");
   all.expect({"name",
               "model",

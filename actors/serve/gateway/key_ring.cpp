@@ -16,8 +16,7 @@ namespace troupe::serve {
 
 std::vector<std::string> parse_keys(std::string_view text) {
   constexpr const char* kSpace = " \t\f\v";
-  // Without a byte order mark, the bytes are the secret, whatever their encoding.
-  std::string decoded = text::detect_encoding(text).bom_size > 0 ? text::to_utf8(text) : std::string(text);
+  std::string decoded(text::without_bom(text));
   std::ranges::replace(decoded, '\r', '\n');
   std::istringstream lines(decoded);
   std::vector<std::string> keys;
@@ -84,7 +83,9 @@ void KeyRing::reload() {
 void KeyRing::take_file(const std::optional<std::string>& text) {
   if (!text || text == last_read_) return;
   last_read_ = text;
-  if (std::vector<std::string> keys = parse_keys(*text); !keys.empty() && !keys[0].starts_with('#'))
+  if (auto valid = text::try_to_utf8(*text, deployed_.file); !valid)
+    std::fprintf(stderr, "%s; the previous keys stay valid\n", valid.error().message.c_str());
+  else if (std::vector<std::string> keys = parse_keys(*text); !keys.empty() && !keys[0].starts_with('#'))
     keys_ = std::move(keys);
   else if (keys != keys_)
     std::fprintf(stderr, "%s has no API key, so the previous keys stay valid\n", deployed_.file.c_str());

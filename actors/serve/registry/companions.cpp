@@ -139,7 +139,7 @@ class CompanionCheck {
   nlohmann::json read_json(const std::string& name) const {
     const ModelFile* file = find(name);
     if (file == nullptr) return {};
-    return nlohmann::json::parse(text::to_utf8(blobs_.read(file->blob)), nullptr, false);
+    return nlohmann::json::parse(text::to_utf8(blobs_.read(file->blob), name), nullptr, false);
   }
 
   std::vector<std::string> problems;

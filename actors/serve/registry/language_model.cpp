@@ -55,7 +55,7 @@ nlohmann::json read_model_config(const std::vector<ModelFile>& files, const std:
                                  const char* name, Blobs& blobs) {
   const ModelFile* file = find_file(files, directory, name);
   if (file == nullptr) return nlohmann::json::object();
-  auto config = nlohmann::json::parse(text::to_utf8(blobs.read(file->blob)), nullptr, false);
+  auto config = nlohmann::json::parse(text::to_utf8(blobs.read(file->blob), name), nullptr, false);
   return config.is_object() ? config : nlohmann::json::object();
 }
 

@@ -156,8 +156,8 @@ nlohmann::json read_triton_config(std::string_view text, const std::string& file
                         {"output", nlohmann::json::array()},
                         {"instance_group", nlohmann::json::array()},
                         {"parameters", nlohmann::json::object()}};
-  out.update(ConfigReader(file, skipped)
-                 .read_message(parse_text_proto(text::to_utf8(std::string(text)), file), "", ""));
+  out.update(
+      ConfigReader(file, skipped).read_message(parse_text_proto(text::to_utf8(text, file), file), "", ""));
   return out;
 }
 

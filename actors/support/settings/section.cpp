@@ -13,6 +13,7 @@
 #include "core/base/labels.h"
 #include "core/os/files.h"
 #include "core/text/strings.h"
+#include "troupe/text.h"
 
 namespace troupe::settings {
 namespace {
@@ -217,7 +218,7 @@ std::string expand_home(const std::string& path) {
 
 YamlNode read_yaml_file(const std::string& path) {
   constexpr std::uint64_t kMaxBytes = 64 << 20;
-  return parse_yaml(text::to_utf8(checked(read_file(path, kMaxBytes))), path);
+  return parse_yaml(text::to_utf8(checked(read_file(path, kMaxBytes)), path), path);
 }
 
 std::vector<YamlNode> Section::items(const char* key) const {

@@ -1,23 +1,10 @@
 #include "actors/support/tensorboard/events.h"
 
-#include <array>
 #include <bit>
+#include <boost/crc.hpp>
 
 namespace troupe::tensorboard {
 namespace {
-
-constexpr std::uint32_t kPolynomial = 0x82f63b78;  // CRC-32C (Castagnoli), reflected.
-
-constexpr std::array<std::uint32_t, 256> make_table() {
-  std::array<std::uint32_t, 256> out{};
-  for (std::uint32_t i = 0; i < 256; ++i) {
-    std::uint32_t value = i;
-    for (int bit = 0; bit < 8; ++bit) value = value >> 1 ^ ((value & 1) != 0 ? kPolynomial : 0);
-    out[i] = value;
-  }
-  return out;
-}
-constexpr auto kTable = make_table();
 
 template <class T>
 void put(std::string& to, T value) {
@@ -60,9 +47,8 @@ std::string event_of(double time, std::int64_t step) {
 }  // namespace
 
 std::uint32_t crc32c(std::string_view bytes) {
-  std::uint32_t sum = ~0U;
-  for (char byte : bytes) sum = kTable[(sum ^ static_cast<std::uint8_t>(byte)) & 0xff] ^ sum >> 8;
-  return ~sum;
+  constexpr std::uint32_t kCastagnoli = 0x1edc6f41;
+  return boost::crc<32, kCastagnoli, ~0U, ~0U, true, true>(bytes.data(), bytes.size());
 }
 
 std::string scalar_event(double time, std::int64_t step, std::string_view tag, float value) {

@@ -12,6 +12,7 @@
 #include "actors/sweep/config/read_schedule.h"
 #include "actors/sweep/config/read_tuner.h"
 #include "core/text/strings.h"
+#include "troupe/text.h"
 
 namespace troupe::sweep {
 namespace {
@@ -44,7 +45,7 @@ void quote_underscores(YamlNode& node) {
 YamlNode load(const PlanSource& source) {
   if (source.text.size() > kLongestFile)
     throw_invalid("{} is too large for a sweep file (maximum: 64MiB)", source.file);
-  YamlNode all = parse_yaml(to_utf8(source.text), source.file);
+  YamlNode all = parse_yaml(to_utf8(source.text, source.file), source.file);
   if (all.kind != YamlNode::Kind::map)
     throw_invalid(
         "{} is not a sweep file: expected a mapping with keys such as program, method and parameters",

@@ -42,7 +42,7 @@ struct Settings {
   std::vector<std::string> extensions;  // Unless it is empty, other files of a directory are skipped.
   std::string path_field;               // Unless it is empty, this field gets the path of the file.
   bool has_partitions = true;
-  char separator = 0;                // Of CSV files, or 0 to detect it.
+  char separator = 0;                // Of CSV files, or 0 to follow the extension. ReadOptions sets it too.
   std::uint64_t min_blocks = 1;      // A small input is spread over this many tasks. 0 follows the cluster.
   std::int64_t max_bad_blocks = -1;  // Unless it is negative, it limits the blocks with bad records.
 };

@@ -17,8 +17,8 @@ std::vector<std::string> texts_of(std::string_view text, const Layout& layout) {
   return out;
 }
 
-std::vector<std::string> rows_of(const std::string& text, const std::string& column = "text") {
-  Layout layout{Format::csv, Unit::line, column};
+std::vector<std::string> rows_of(const std::string& text, char separator = ',') {
+  Layout layout{Format::csv, Unit::line, "text", separator};
   std::size_t header = read_header(text, layout);
   return texts_of(text.substr(header), layout);
 }
@@ -50,8 +50,9 @@ TEST(DataRecords, SplitsLinesAndParagraphs) {
 TEST(DataRecords, ReadsSpreadsheetCsv) {
   Texts wanted{"a, \"b\"\nc", "d"};
   EXPECT_EQ(rows_of("id,text\r\n1,\"a, \"\"b\"\"\nc\"\r\n2,d\r\n"), wanted);
-  EXPECT_EQ(rows_of("id;text\n1;\"a, \"\"b\"\"\nc\"\n;\n2;d"), wanted);
-  EXPECT_EQ(rows_of("Sales of May\n\nid\ttext\n1\t\"a, \"\"b\"\"\nc\"\n2\td\n"), wanted);
+  EXPECT_EQ(rows_of("id;text\n1;\"a, \"\"b\"\"\nc\"\n;\n2;d", ';'), wanted);
+  EXPECT_THROW(rows_of("id;text\n1;a\n"), InvalidArgument);
+  EXPECT_EQ(rows_of("Sales of May\n\nid\ttext\n1\t\"a, \"\"b\"\"\nc\"\n2\td\n", '\t'), wanted);
   EXPECT_EQ(rows_of("id,text\n1,a,b\n2,d"), (Texts{"0 the row has 3 fields, but the header has 2", "d"}));
   EXPECT_EQ(rows_of("id,text\n1,\"a\n2,d\n"), (Texts{"0 the row has an unterminated quote", "d"}));
   EXPECT_EQ(rows_of("ID, Text\n1,d\n"), Texts{"d"});

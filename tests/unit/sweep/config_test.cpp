@@ -54,7 +54,7 @@ TEST(SweepFile, ReadsTheWeightsAndBiasesFormat) {
   EXPECT_EQ(std::get<std::int64_t>(values[4].second), 3);
 }
 
-TEST(SweepFile, MeansTheSameInEveryEncoding) {
+TEST(SweepFile, MustBeUtf8) {
   std::string text = "program: über.py\nmethod: grid\nparameters:\n  x: {values: [1, 2]}\n";
   std::string crlf, utf16 = "\xff\xfe", windows;
   for (char letter : text) crlf += letter == '\n' ? std::string("\r\n") : std::string(1, letter);
@@ -65,11 +65,13 @@ TEST(SweepFile, MeansTheSameInEveryEncoding) {
     ((utf16 += letter) += '\0');
     windows += letter;
   }
-  for (const std::string& saved : {text, "\xef\xbb\xbf" + text, crlf, utf16, utf16.substr(2), windows}) {
+  for (const std::string& saved : {text, "\xef\xbb\xbf" + text, crlf}) {
     Plan plan = read(saved);
     EXPECT_EQ(plan.program, "über.py");
     EXPECT_EQ(plan.space.places(), 2U);
   }
+  for (const std::string& saved : {utf16, utf16.substr(2), windows})
+    EXPECT_THAT(error_of(saved), HasSubstr("sweep.yaml:1: expected UTF-8 text"));
 }
 
 TEST(SweepFile, ErrorsNameTheLineAndTheNearestKey) {

@@ -25,7 +25,7 @@ std::string chat_template_of(const Section& tokenize) {
     tokenize.fail(
         fmt::format("chat_template must be a Jinja template or a file that has one, got \"{}\"", value),
         tokenize.node("chat_template"));
-  return text::to_utf8(*content);
+  return text::to_utf8(*content, value);
 }
 
 data::TokenizeSettings read_tokenize(const Section& section) {
@@ -63,7 +63,7 @@ void select_python(const std::string& python) {
 }
 
 PipelineFile parse_pipeline_file(const std::string& text, const std::string& file) {
-  settings::YamlNode tree = settings::parse_yaml(text::to_utf8(text), file);
+  settings::YamlNode tree = settings::parse_yaml(text::to_utf8(text, file), file);
   Section top(tree, file, "the pipeline file");
   std::vector<const char*> keys = {"name", "input", "tokenize", "output", "python"};
   keys.insert(keys.begin() + 2, data::kSourceKeys.begin(), data::kSourceKeys.end());

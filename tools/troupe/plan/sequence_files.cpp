@@ -49,8 +49,7 @@ double read_required(const settings::Section& section, const char* key, bool may
 }  // namespace
 
 std::vector<std::int64_t> read_sequence_lengths(const std::string& file) {
-  std::string text = text::to_utf8(read_maybe_compressed(file));
-  if (text.find('\n') == std::string::npos) std::ranges::replace(text, '\r', '\n');
+  std::string text = text::to_utf8(read_maybe_compressed(file), file);
   std::istringstream lines(text);
   std::vector<std::int64_t> lengths;
   std::size_t number = 0;

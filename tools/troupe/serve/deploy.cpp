@@ -63,7 +63,7 @@ bool is_deployment_file(const std::string& source, Blobs& blobs) {
   std::string head(kInspectedBytes, '\0');
   head.resize(static_cast<std::size_t>(
       std::ifstream(source, std::ios::binary).read(head.data(), kInspectedBytes).gcount()));
-  head = "\n" + text::to_utf8(head);
+  head = "\n" + std::string(text::without_bom(head));
   return head.find("\nmodel:") != std::string::npos || head.find("\napplication:") != std::string::npos;
 }
 

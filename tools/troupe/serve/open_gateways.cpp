@@ -21,6 +21,7 @@
 #include "tools/troupe/serve/gateway_address.h"
 #include "tools/troupe/serve/live.h"
 #include "troupe/nodes.h"
+#include "troupe/text.h"
 
 namespace troupe::tools {
 namespace {
@@ -41,7 +42,7 @@ std::uint16_t select_port(std::vector<PortClaim>& claims) {
 
 serve::ApiKeys read_keys(const std::string& file) {
   serve::ApiKeys out{"", std::filesystem::absolute(file).lexically_normal(), 0};
-  for (const std::string& key : serve::parse_keys(checked(read_file(file))))
+  for (const std::string& key : serve::parse_keys(text::to_utf8(checked(read_file(file)), file)))
     out.text += (out.text.empty() ? "" : "\n") + key;
   if (out.text.empty())
     throw Failed(fmt::format(

@@ -7,7 +7,6 @@
 
 #include "actors/support/checked.h"
 #include "core/os/files.h"
-#include "core/text/encoding.h"
 #include "tools/client/table.h"
 #include "tools/config/queue_file.h"
 #include "tools/troupe/cli/help.h"
@@ -86,7 +85,7 @@ void print_rest(const gcs::Replay& replay, const std::vector<gcs::TraceJob>& tra
 
 int simulate(const SimulateOptions& options) {
   ClusterPlan cluster = read_cluster(options.cluster);
-  auto trace = gcs::read_trace(text::to_utf8(checked(read_file(options.trace))), options.trace);
+  auto trace = gcs::read_trace(checked(read_file(options.trace)), options.trace);
   if (!trace) throw Failed(trace.error());
   std::vector<gcs::Replay> replays;
   Table table({"POLICY", "AVERAGE", "MEDIAN", "P90", "P99", "MAKESPAN", "UTILIZATION", "PREEMPTIONS"});

@@ -226,8 +226,7 @@ void print_warnings(const sweep::Plan& plan) {
 }
 
 sweep::PlanSource source_of(const std::string& file, std::vector<std::string> changes) {
-  // The journal stores the text as JSON, which cannot hold other encodings.
-  sweep::PlanSource source{file, text::to_utf8(read_sweep_file(file)), "", std::move(changes)};
+  sweep::PlanSource source{file, text::to_utf8(read_sweep_file(file), file), "", std::move(changes)};
   source.directory = directory_for(file, sweep::read_plan(source).program);
   return source;
 }

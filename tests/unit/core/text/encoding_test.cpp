@@ -12,19 +12,21 @@ namespace {
 
 using namespace std::string_view_literals;
 
-TEST(Encoding, IsDetectedFromTheFirstBytes) {
-  EXPECT_EQ(detect_encoding("\xEF\xBB\xBFtext").bom_size, 3U);
-  EXPECT_EQ(detect_encoding("\xFF\xFEt\0"sv).name, "UTF-16LE");
-  EXPECT_EQ(detect_encoding("\xFE\xFF\0t"sv).name, "UTF-16BE");
-  EXPECT_EQ(detect_encoding("t\0e\0x\0t\0"sv).name, "UTF-16LE");
-  EXPECT_EQ(detect_encoding("text").name, "");
+TEST(Encoding, Utf8IsReadWithOrWithoutAByteOrderMark) {
+  for (std::string_view saved : {"x\xE2\x82\xAC\r\n"sv, "\xEF\xBB\xBFx\xE2\x82\xAC\r\n"sv})
+    EXPECT_EQ(*try_to_utf8(saved, "a.txt"), "x\u20AC\r\n");
+  EXPECT_EQ(*try_to_utf8("", "a.txt"), "");
 }
 
-TEST(Encoding, FilesBecomeUtf8) {
-  for (std::string_view saved : {"x\xE2\x82\xAC"sv, "\xEF\xBB\xBFx\xE2\x82\xAC"sv, "\xFF\xFEx\0\xAC\x20"sv,
-                                 "\xFE\xFF\0x\x20\xAC"sv, "\xFF\xFE\0\0x\0\0\0\xAC\x20\0\0"sv, "x\x80"sv})
-    EXPECT_EQ(to_utf8(saved), "x\u20AC");
-  EXPECT_EQ(to_utf8(""), "");
+TEST(Encoding, OtherEncodingsAreRefusedWithTheLine) {
+  auto refusal = [](std::string_view saved) {
+    auto read = try_to_utf8(saved, "a.txt");
+    return read ? "" : read.error().message;
+  };
+  EXPECT_EQ(refusal("Z\xC3\xBCrich\r\n# caf\xE9\r\n"),
+            "a.txt:2: expected UTF-8 text, got the byte 0xE9; save the file as UTF-8");
+  for (std::string_view saved : {"\xFF\xFEx\0"sv, "\xFE\xFF\0x"sv, "x\0y\0"sv, "x\xE2\x82"sv})
+    EXPECT_TRUE(refusal(saved).starts_with("a.txt:1: expected UTF-8 text")) << saved;
 }
 
 TEST(Encoding, AnInvalidCharacterDoesNotCorruptTheFollowingCharacters) {

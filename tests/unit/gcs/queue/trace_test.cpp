@@ -25,12 +25,12 @@ TEST(TraceTest, ColumnsAreFoundByTheirNames) {
 }
 
 TEST(TraceTest, SpreadsheetFilesAreRead) {
-  for (const char* separator : {",", ";", "\t"}) {
+  for (const char* separator : {",", "\t"}) {
     std::string text =
         "\xEF\xBB\xBFjob_id|num_gpu|submit_time|duration|queue|priority\r\n\r\na|1|0|10|vision|-2\r\n|||||"
         "\r\n";
     for (std::size_t at = 0; (at = text.find('|', at)) != std::string::npos;) text.replace(at, 1, separator);
-    auto jobs = read_trace(text, "t.csv");
+    auto jobs = read_trace(text, *separator == ',' ? "t.csv" : "t.TSV");
     ASSERT_TRUE(jobs) << jobs.error().message;
     ASSERT_EQ(jobs->size(), 1u);
     EXPECT_EQ((*jobs)[0].queue, "vision");
@@ -38,23 +38,27 @@ TEST(TraceTest, SpreadsheetFilesAreRead) {
   }
 }
 
-TEST(TraceTest, TitlesCapitalsAndDecimalCommasAreRead) {
-  auto jobs = read_trace("Jobs of May\rJob ID;NUM_GPU;Submit Time;Duration\ra;0,5;1,250;1.002,5\r", "t.csv");
+TEST(TraceTest, TitlesAndCapitalsAreRead) {
+  auto jobs = read_trace("Jobs of May\nJob ID,NUM_GPU,Submit Time,Duration\na,0.5,1.250,1002.5\n", "t.csv");
   ASSERT_TRUE(jobs) << jobs.error().message;
   EXPECT_EQ(jobs->at(0).gpus, 0.5);
   EXPECT_EQ(jobs->at(0).submitted, 1250);
   EXPECT_EQ(jobs->at(0).duration, 1'002'500);
 }
 
+TEST(TraceTest, OtherSeparatorsAndEncodingsAreRefused) {
+  EXPECT_TRUE(wrong("job_id;num_gpu;submit_time;duration\n1;1;0;1,5\n")
+                  .ends_with("the separator must be a comma, or a tab in a .tsv file"));
+  EXPECT_EQ(wrong("job_id,num_gpu,submit_time,duration\ncaf\xE9,1,0,1\n"),
+            "t.csv:2: expected UTF-8 text, got the byte 0xE9; save the file as UTF-8");
+}
+
 TEST(TraceTest, AmbiguousValuesAreRejected) {
   const std::string names = "job_id,num_gpu,submit_time,duration\n";
-  EXPECT_EQ(wrong(names + "1,1,0,\"1,500\"\n"),
-            "t.csv:2: column duration: \"1,500\" is ambiguous, because the separator may mark thousands or "
-            "decimals: write 1500 or 1,5000");
+  EXPECT_EQ(wrong(names + "1,1,0,\"1,500\"\n"), "t.csv:2: column duration: expected a number, got \"1,500\"");
   EXPECT_EQ(wrong(names + "1,1,0,1,5\n"),
             "t.csv:2: the row has more cells than the header; quote values that contain a comma");
   EXPECT_EQ(wrong(names + "Total,9,5,70\n"), "t.csv:2: a row of totals is not a job; remove it");
-  EXPECT_NE(wrong("job_id;num_gpu;submit_time;duration\n1;1;0;1.500\n"), "");
 }
 
 TEST(TraceTest, ErrorsNameTheirLocation) {
