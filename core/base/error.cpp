@@ -2,6 +2,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <stdexcept>
 
 namespace troupe {
 
@@ -51,7 +52,9 @@ const char* to_string(ErrorKind kind) {
 
 Error::Error(ErrorKind k, std::string m) : kind(k), message(std::move(m)) {}
 
-Result<void>::Result(Error error) : error_(std::make_unique<Error>(std::move(error))) {}
+Result<void>::Result(Error error) : expected(std::unexpect, std::move(error)) {}
+
+void throw_unchecked(const Error& error) { throw std::logic_error("unchecked error: " + error.describe()); }
 
 Error& Error::because(Error inner) {
   cause = std::make_shared<const Error>(std::move(inner));

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <expected>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -68,36 +69,29 @@ struct Error {
   std::string describe() const;
 };
 
-// A value or an Error. Result<void> holds nothing or an Error.
-template <class T>
-class [[nodiscard]] Result {
- public:
-  Result(T value) : state_(std::in_place_index<0>, std::move(value)) {}
-  Result(Error error) : state_(std::in_place_index<1>, std::move(error)) {}
-  explicit operator bool() const { return state_.index() == 0; }
-  T& operator*() & { return std::get<0>(state_); }
-  const T& operator*() const& { return std::get<0>(state_); }
-  T&& operator*() && { return std::get<0>(std::move(state_)); }
-  T* operator->() { return &std::get<0>(state_); }
-  const T* operator->() const { return &std::get<0>(state_); }
-  const Error& error() const { return std::get<1>(state_); }
-  Error& error() { return std::get<1>(state_); }
+// Reports that the value of a Result was read although it holds this error, by throwing std::logic_error.
+[[noreturn]] void throw_unchecked(const Error& error);
 
- private:
-  std::variant<T, Error> state_;
+// A value or an Error. Unlike its base class, it converts from an Error and checks each access to its value.
+template <class T>
+class [[nodiscard]] Result : public std::expected<T, Error> {
+ public:
+  Result(T value) : std::expected<T, Error>(std::in_place, std::move(value)) {}
+  Result(Error error) : std::expected<T, Error>(std::unexpect, std::move(error)) {}
+
+  template <class Self>
+  decltype(auto) operator*(this Self&& self) {
+    if (!self.has_value()) throw_unchecked(self.error());
+    return std::forward<Self>(self).std::template expected<T, Error>::operator*();
+  }
+  auto* operator->(this auto&& self) { return std::addressof(*self); }
 };
 
 template <>
-class [[nodiscard]] Result<void> {
+class [[nodiscard]] Result<void> : public std::expected<void, Error> {
  public:
   Result() = default;
   Result(Error error);
-  explicit operator bool() const { return !error_; }
-  const Error& error() const { return *error_; }
-  Error& error() { return *error_; }
-
- private:
-  detail::Owned<Error> error_;
 };
 
 // The first MiB of it, and how much more there was: a failure must always fit into a message.

@@ -2,12 +2,11 @@
 // element as a field.
 #pragma once
 
+#include <boost/pfr/core.hpp>
 #include <cstddef>
 #include <tuple>
 #include <type_traits>
 #include <utility>
-
-#include "core/codec/pfr.h"
 
 namespace troupe {
 
@@ -78,16 +77,10 @@ struct Unreferable {};
 template <class... Field>
 void refer_to(Field&...);
 
-#ifdef __clang__  // Clang 14 allows no structured binding in a requires-expression.
-#define TROUPE_REFERABLE(...) true
-#else
-#define TROUPE_REFERABLE(...) \
-  requires { refer_to(__VA_ARGS__); }
-#endif
 #define TROUPE_BIND(count, ...)                  \
   if constexpr (Fields == (count)) {             \
     auto& [__VA_ARGS__] = value;                 \
-    if constexpr (TROUPE_REFERABLE(__VA_ARGS__)) \
+    if constexpr (requires { refer_to(__VA_ARGS__); }) \
       return f(__VA_ARGS__);                     \
     else                                         \
       return Unreferable();                      \
@@ -110,10 +103,9 @@ constexpr auto apply_by_binding(T& value, F&& f) {
 }
 
 #undef TROUPE_BIND
-#undef TROUPE_REFERABLE
 
 template <class T>
-inline constexpr std::size_t kFields = count_fields<T>(std::make_index_sequence<initializers<T>()>());
+inline constexpr std::size_t kFields = count_fields<T>(std::make_index_sequence<boost::pfr::tuple_size_v<T>>());
 
 template <class T, class Initializer, std::size_t... I>
 constexpr bool takes(std::index_sequence<I...>) {
@@ -126,9 +118,9 @@ constexpr bool is_within_limits() {
     if constexpr (takes<T, Any<T>>(std::make_index_sequence<kMaxInitializers + 1>()))
       return false;
     else
-      return kFields<T> <= kMaxBound || kFields<T> == initializers<T>();
+      return kFields<T> <= kMaxBound || kFields<T> == boost::pfr::tuple_size_v<T>;
   } else {
-    return kFields<T> <= kMaxBound || kFields<T> == initializers<T>();
+    return kFields<T> <= kMaxBound || kFields<T> == boost::pfr::tuple_size_v<T>;
   }
 }
 
@@ -139,7 +131,7 @@ constexpr auto apply_to_fields(T& value, F&& f) {
   if constexpr (kFields<Plain> <= kMaxBound) {
     return apply_by_binding<kFields<Plain>>(value, f);
   } else {
-    return apply_by_pfr(value, f, std::make_index_sequence<kFields<Plain>>());
+    return [&]<std::size_t... I>(std::index_sequence<I...>) { return f(boost::pfr::get<I>(value)...); }(std::make_index_sequence<kFields<Plain>>());
   }
 }
 

@@ -14,7 +14,7 @@ namespace troupe {
 class Executor {
  public:
   // Runs `work` on the control thread, in the order posted.
-  virtual void post(std::function<void()> work) = 0;
+  virtual void post(std::move_only_function<void()> work) = 0;
   virtual kj::Timer& timer() = 0;
   // Runs `promise` to its end in the background; a failure is logged as "`what` failed".
   virtual void spawn(const char* what, kj::Promise<void> promise) = 0;

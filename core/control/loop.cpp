@@ -53,7 +53,7 @@ void ControlLoop::stop() {
   io_.stop();
 }
 
-void ControlLoop::post(std::function<void()> work) { asio::post(io_, std::move(work)); }
+void ControlLoop::post(std::move_only_function<void()> work) { asio::post(io_, std::move(work)); }
 
 void ControlLoop::spawn(const char* what, kj::Promise<void> promise) {
   tasks_->add(promise.catch_([what](kj::Exception&& failure) {

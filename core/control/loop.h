@@ -30,7 +30,7 @@ class ControlLoop final : public Executor {
   void stop();  // any thread, also before run()
 
   // Any thread. An exception that escapes is logged.
-  void post(std::function<void()> work) override;
+  void post(std::move_only_function<void()> work) override;
 
   asio::io_context& io() { return io_; }
   kj::Timer& timer() override { return port_.timer(); }

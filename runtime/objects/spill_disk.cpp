@@ -69,9 +69,8 @@ void SpillDisk::run(std::function<Result<void>()> work, Done done) {
   if (!thread_) thread_ = std::make_unique<JournalThread>();
   thread_->post([this, work = std::move(work), done = std::move(done),
                  alive = std::weak_ptr<int>(alive_)]() -> JournalThread::Again {
-    auto result = std::make_shared<Result<void>>(work());
-    loop_.post([done, result, alive] {
-      if (!alive.expired() && done) done(std::move(*result));
+    loop_.post([done, result = work(), alive]() mutable {
+      if (!alive.expired() && done) done(std::move(result));
     });
     return {};
   });

@@ -65,9 +65,7 @@ void Journals::open(const Durability& plan, const JournalOwner& owner, Done done
   // The budget is doubled, because both the lane and a sequential caller must wake up before the next record.
   if (!thread_) thread_ = std::make_unique<JournalThread>(polling_for(2 * lane_poll_));
   FileJournal::open(*thread_, *folder, owner, [this, done = std::move(done)](Result<OpenedJournal> opened) {
-    loop_.post([done, opened = std::make_shared<Result<OpenedJournal>>(std::move(opened))] {
-      done(std::move(*opened));
-    });
+    loop_.post([done, opened = std::move(opened)]() mutable { done(std::move(opened)); });
   });
 }
 

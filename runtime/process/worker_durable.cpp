@@ -121,12 +121,12 @@ kj::Promise<Bytes> WorkerServant::ask_durable(ActorId actor, std::uint32_t incar
   auto pair = kj::newPromiseAndFulfiller<Bytes>();
   requests_.emplace(++last_request_, kj::mv(pair.fulfiller));
   Reply reply = [this, number = last_request_](Result<Bytes> result) {
-    loop_.post([this, number, result = std::make_shared<Result<Bytes>>(std::move(result))] {
+    loop_.post([this, number, result = std::move(result)]() mutable {
       auto fulfiller = kj::mv(requests_.extract(number).mapped());
-      if (*result)
-        fulfiller->fulfill(std::move(**result));
+      if (result)
+        fulfiller->fulfill(std::move(*result));
       else
-        fulfiller->reject(kj_exception(result->error()));
+        fulfiller->reject(kj_exception(result.error()));
     });
   };
   Lane& lane = *lane_of(actor);

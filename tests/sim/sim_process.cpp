@@ -27,7 +27,7 @@ void SimProcess::end() {
   tasks_ = nullptr;
 }
 
-void SimProcess::post(std::function<void()> work) {
+void SimProcess::post(std::move_only_function<void()> work) {
   if (!alive_) return;
   posted_.push_back(std::move(work));
   if (scheduled_ || frozen_) return;

@@ -19,7 +19,7 @@ class SimProcess final : public Executor, private kj::TaskSet::ErrorHandler {
   SimProcess(VirtualTime& time, OnFailure on_failure);
   ~SimProcess() noexcept(false);
 
-  void post(std::function<void()> work) override;
+  void post(std::move_only_function<void()> work) override;
   kj::Timer& timer() override { return timer_; }
   void spawn(const char* what, kj::Promise<void> promise) override;
 
@@ -54,7 +54,7 @@ class SimProcess final : public Executor, private kj::TaskSet::ErrorHandler {
   OnFailure on_failure_;
   Timer timer_;
   bool frozen_ = false;
-  std::deque<std::function<void()>> posted_;
+  std::deque<std::move_only_function<void()>> posted_;
   bool scheduled_ = false;
   std::shared_ptr<int> alive_ = std::make_shared<int>();
   kj::Own<kj::TaskSet> tasks_;

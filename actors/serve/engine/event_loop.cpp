@@ -38,12 +38,12 @@ asio::io_context& engine_loop() {
   return *loop;
 }
 
-void run_on_engine_loop(std::function<void()> function) {
+void run_on_engine_loop(std::move_only_function<void()> function) {
   if (engine_loop().get_executor().running_in_this_thread()) return function();
   post_to_engine_loop(std::move(function));
 }
 
-void run_by_size(std::size_t bytes, std::function<void()> function) {
+void run_by_size(std::size_t bytes, std::move_only_function<void()> function) {
   constexpr std::size_t kFewBytes = std::size_t{16} << 10;
   constexpr std::size_t kThreads = 4;
   if (bytes <= kFewBytes) return function();
@@ -51,11 +51,11 @@ void run_by_size(std::size_t bytes, std::function<void()> function) {
   asio::post(*threads, std::move(function));
 }
 
-void post_to_engine_loop(std::function<void()> function) { asio::post(engine_loop(), std::move(function)); }
+void post_to_engine_loop(std::move_only_function<void()> function) { asio::post(engine_loop(), std::move(function)); }
 
-void post_to_engine_loop(std::chrono::milliseconds delay, std::function<void()> function) {
+void post_to_engine_loop(std::chrono::milliseconds delay, std::move_only_function<void()> function) {
   auto timer = std::make_shared<asio::steady_timer>(engine_loop(), delay);
-  timer->async_wait([timer, function = std::move(function)](std::error_code) { function(); });
+  timer->async_wait([timer, function = std::move(function)](std::error_code) mutable { function(); });
 }
 
 }  // namespace troupe::serve

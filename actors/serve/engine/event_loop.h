@@ -15,12 +15,12 @@ namespace troupe::serve {
 
 asio::io_context& engine_loop();
 // Runs the function at once if this is the loop's thread, and posts it otherwise.
-void run_on_engine_loop(std::function<void()> function);
+void run_on_engine_loop(std::move_only_function<void()> function);
 // Runs work that formats or compresses this many bytes: at once if they are few, and otherwise on another
 // thread, so that it does not delay the loop.
-void run_by_size(std::size_t bytes, std::function<void()> function);
+void run_by_size(std::size_t bytes, std::move_only_function<void()> function);
 // Runs the function after the work that is already pending.
-void post_to_engine_loop(std::function<void()> function);
-void post_to_engine_loop(std::chrono::milliseconds delay, std::function<void()> function);
+void post_to_engine_loop(std::move_only_function<void()> function);
+void post_to_engine_loop(std::chrono::milliseconds delay, std::move_only_function<void()> function);
 
 }  // namespace troupe::serve

@@ -71,19 +71,19 @@ void Link::connect(const OpenPipe& open_pipe) {
   // On the loop, the pipe is stored before its first bytes arrive.
   std::packaged_task<void()> task([&] { pipe_ = open_pipe({on_bytes, on_end}); });
   std::future<void> opened = task.get_future();
-  post_to_engine_loop([task = std::make_shared<decltype(task)>(std::move(task))] { (*task)(); });
+  post_to_engine_loop(std::move(task));
   opened.get();
 }
 
 void Link::close() {
-  auto closed = std::make_shared<std::promise<void>>();
-  post_to_engine_loop([this, closed] {
+  std::packaged_task<void()> task([this] {
     started_calls_ = sent_calls_;  // The process may still read them.
     on_end(false);
     on_peer_call_ = nullptr;
-    closed->set_value();
   });
-  closed->get_future().wait();
+  std::future<void> closed = task.get_future();
+  post_to_engine_loop(std::move(task));
+  closed.get();
 }
 
 void Link::ask_to_stop() {

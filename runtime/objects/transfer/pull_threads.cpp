@@ -28,9 +28,8 @@ std::uint64_t PullThreads::start(Socket socket, Work work, Done done) {
   try {
     job.thread =
         std::thread([this, alive, number, socket = job.socket.view(), work = std::move(work), &loop = loop_] {
-          auto result = std::make_shared<Result<void>>(work(socket));
-          loop.post([this, alive, number, result] {
-            if (!alive.expired()) ended(number, std::move(*result));
+          loop.post([this, alive, number, result = work(socket)]() mutable {
+            if (!alive.expired()) ended(number, std::move(result));
           });
         });
   } catch (const std::system_error&) {

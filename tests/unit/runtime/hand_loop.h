@@ -11,7 +11,7 @@ namespace troupe {
 
 class HandLoop final : public Executor, private kj::TaskSet::ErrorHandler {
  public:
-  void post(std::function<void()> work) override { tasks_.add(kj::evalLater(std::move(work))); }
+  void post(std::move_only_function<void()> work) override { tasks_.add(kj::evalLater(std::move(work))); }
   kj::Timer& timer() override { return timer_; }
   void spawn(const char*, kj::Promise<void> promise) override { tasks_.add(kj::mv(promise)); }
   void settle() { scope_.poll(); }
