@@ -1,5 +1,5 @@
-cmake_minimum_required(VERSION 3.25...4.4)  # Debian 12 has CMake 3.25 and GCC 12.
-project(troupe VERSION 0.5.0 LANGUAGES CXX)
+cmake_minimum_required(VERSION 4.4)
+project(troupe VERSION 0.6.0 LANGUAGES CXX)
 
 # In another project only the library and the command are built, and nothing there is changed.
 option(TROUPE_TESTS "build the tests" ${PROJECT_IS_TOP_LEVEL})
@@ -7,7 +7,7 @@ option(TROUPE_EXAMPLES "build the examples, the documentation's programs and the
 option(TROUPE_INSTALL "install the library and the command" ${PROJECT_IS_TOP_LEVEL})
 set(TROUPE_SANITIZE "" CACHE STRING "empty, address or thread")
 
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # There are no modules, and the scan would preprocess every file again.
@@ -20,6 +20,10 @@ if(PROJECT_IS_TOP_LEVEL)
 endif()
 
 list(APPEND CMAKE_MODULE_PATH ${troupe_SOURCE_DIR}/tools/cmake)
+include(TroupeCompiler)
+if(TROUPE_COMPILER_PROBLEM)
+  message(FATAL_ERROR "${TROUPE_COMPILER_PROBLEM}. tools/quickstart can install one from conda-forge.")
+endif()
 include(troupe_options)
 include(troupe_optional_parts)
 include(troupe_dependencies)
@@ -52,7 +56,4 @@ if(PROJECT_IS_TOP_LEVEL)
 endif()
 if(TROUPE_INSTALL)
   include(troupe_install)
-  if(PROJECT_IS_TOP_LEVEL)
-    include(troupe_packages)
-  endif()
 endif()

@@ -13,9 +13,7 @@ target_link_options(troupe_runtime INTERFACE LINKER:-z,now)
 # Not every compiler adds a build ID. A program without one hashes its whole executable whenever it starts.
 target_link_options(troupe_runtime INTERFACE LINKER:--build-id)
 # Loops over elements are worth it.
-if(NOT TROUPE_SANITIZE)  # g++ 12 fails on these loops when they are instrumented
-  set_source_files_properties(group/reduce_op.cpp PROPERTIES COMPILE_OPTIONS "-O3")
-endif()
+set_source_files_properties(group/reduce_op.cpp PROPERTIES COMPILE_OPTIONS "-O3")
 if(TROUPE_HAS_CUDA)
   # Headers only: the libraries are opened when they are needed.
   set_source_files_properties(group/cuda/nccl_path.cpp group/cuda/nccl_library.cpp device/cuda/cuda_library.cpp

@@ -39,7 +39,7 @@ if(PROJECT_IS_TOP_LEVEL)
   add_subdirectory(backends)
 endif()
 if(PROJECT_IS_TOP_LEVEL OR TROUPE_TESTS)
-  # Target `packaged`: what an installation and the Debian packages contain.
+  # Target `packaged`: what an installation contains.
   add_custom_target(packaged)
   add_dependencies(packaged troupe ${TROUPE_BACKENDS})
 endif()

@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(augmenter CXX)
 find_package(Troupe REQUIRED)
 add_executable(augmenter augmenter.cpp)

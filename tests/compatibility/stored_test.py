@@ -18,7 +18,7 @@ from pathlib import Path
 from support.waiting import wait_until
 
 import bucket
-from upgrading import CURRENT, DETACHED_ACTORS, HERE, ROOT, SHARED_CLUSTER, SHARED_NODE, Upgrading
+from upgrading import DETACHED_ACTORS, HERE, ROOT, SHARED_CLUSTER, SHARED_NODE, Upgrading
 
 SAMPLES = Path(os.environ.get("TROUPE_SAMPLES", HERE / "samples"))
 # The snapshot holds "abcd", and two calls of different methods follow it in the journal.
@@ -33,7 +33,7 @@ class Stored(Upgrading):
         super().setUp()
         subprocess.run(["tar", "-xpf", SAMPLES / f"{self.release}.tar.gz", "--no-same-owner", "-C", ROOT], check=True)
         self.expected = json.loads((ROOT / "expected.json").read_text())
-        self.install(CURRENT)
+        self.install()
 
     def start_cluster(self, *head_options: str, **node_variables: str) -> list:
         head = self.start_head("--grace", "1", *head_options)

@@ -14,10 +14,7 @@ from pathlib import Path
 from support.cluster import ClusterCase
 from support.waiting import wait_until
 
-from old_builds import HERE, source_of
-
-
-CURRENT = "current"
+HERE = Path(__file__).resolve().parent
 # Not every release has every program, and `training` needs libtorch.
 PROGRAMS = {"troupe": "troupe"} | {name: f"compatibility_{name}" for name in ("accounts", "artifacts", "training")}
 # Stored state contains absolute paths, such as those of executables, so it must be opened where it was written.
@@ -32,17 +29,13 @@ SHARED_CLUSTER = {"TROUPE_HOME": f"{ROOT}/shared", "TROUPE_TOKEN": "0123456789ab
 SHARED_NODE = ("--name", "n3", "--state", ROOT / "shared" / "n3", "--users-dir", ROOT / "users")
 
 
-def programs_of(release: str) -> Path:
-    """The current build is found through PATH, and the releases where old_builds.py has built them."""
-    current = Path(shutil.which("troupe")).parent
-    if release == CURRENT:
-        return current
-    return source_of(release, current.parent) / "build" / "release" / "bin"
+def built_programs() -> Path:
+    return Path(shutil.which("troupe")).parent
 
 
 def bundled_server() -> Path | None:
     """The Valkey server of a portable build, or the one that TROUPE_TEST_VALKEY names."""
-    server = Path(os.environ.get("TROUPE_TEST_VALKEY", programs_of(CURRENT).parent / "lib/troupe/valkey-server"))
+    server = Path(os.environ.get("TROUPE_TEST_VALKEY", built_programs().parent / "lib/troupe/valkey-server"))
     return server if server.exists() else None
 
 
@@ -72,12 +65,12 @@ class Upgrading(ClusterCase):
         self.env |= {"PYTHONPATH": f"{ROOT}/python_modules", "PYTHONDONTWRITEBYTECODE": "1"}
         shutil.copytree(HERE / "python_modules", ROOT / "python_modules")
 
-    def install(self, release: str) -> None:
-        """Replaces the installed programs, as a package upgrade would."""
+    def install(self) -> None:
+        """Installs the build in PATH."""
         (ROOT / "bin").mkdir(exist_ok=True)
         for name, built in PROGRAMS.items():
-            if (programs_of(release) / built).exists():
-                shutil.copy(programs_of(release) / built, ROOT / "partial")
+            if (built_programs() / built).exists():
+                shutil.copy(built_programs() / built, ROOT / "partial")
                 (ROOT / "partial").replace(ROOT / "bin" / name)
         if valkey := bundled_server():
             (ROOT / "lib/troupe").mkdir(parents=True, exist_ok=True)

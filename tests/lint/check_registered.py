@@ -17,7 +17,6 @@ USED_ELSEWHERE = (
     "runtime/device/cuda/absent.cpp",  # builds without CUDA
     "runtime/group/cuda/absent.cpp",
     "tests/autoscaler/kubernetes_test.py",  # tools/test --kubernetes
-    "tests/compatibility/mixed_test.py",  # tools/test --compatibility
     "tests/ecosystem/",  # tools/test --ecosystem
     "tests/package/",  # the projects that the package tests build
     "tests/train/torch/emulated_device.cpp",  # builds with PyTorch's wheel

@@ -6,7 +6,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from checks.cpp_lint import build_plugin, foreign_names
+from checks.cpp_lint import CLANG_TIDY, build_plugin, foreign_names
 from support import TOP
 
 FILES = {
@@ -83,7 +83,7 @@ class Plugin(unittest.TestCase):
                 Path(directory, name).write_text(text)
 
             def findings(*options):
-                tidy = ["clang-tidy", f"--config-file={TOP}/.clang-tidy", "--header-filter=.*", "--system-headers", *options]
+                tidy = [CLANG_TIDY, f"--config-file={TOP}/.clang-tidy", "--header-filter=.*", "--system-headers", *options]
                 command = [*tidy, "own.cpp", "--", "-isystem", "system"]
                 output = subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False).stdout
                 return set(re.findall(r"([\w.]+:\d+):\d+: error: ", output))

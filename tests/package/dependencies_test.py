@@ -1,5 +1,6 @@
 """How tools/lib/setup.sh chooses between Debian's packages and conda-forge, with stand-ins for the system's programs."""
 
+import re
 import shutil
 import unittest
 from pathlib import Path
@@ -22,6 +23,8 @@ class Dependencies(ClusterCase):
         self.env = {"PATH": str(self.work / "bin"), "HOME": str(self.work)}
         self.program("id", "echo 1000")
         self.program("uname", "echo x86_64")
+        self.program("c++", "echo '#define __GNUC__ 16'")
+        self.program("cmake", "echo cmake version 4.4.0")
 
     def program(self, name, script):
         (self.work / "bin" / name).write_text(f"#!/bin/sh\n{script}\n")
@@ -42,6 +45,16 @@ class Dependencies(ClusterCase):
         (self.work / "build/release/CMakeCache.txt").write_text("TROUPE_TOOLCHAIN:PATH=/somewhere\n")
         self.assertEqual((self.choice(), self.choice(TROUPE_DEPENDENCIES="debian")), ("conda", "debian"))
 
+    def test_debian_packages_need_a_recent_compiler_and_cmake(self):
+        self.program("dpkg-query", "echo install ok installed")
+        for gcc, cmake, expected in ((15, "4.4.0", "conda"), (16, "3.31.6", "conda"), (17, "5.0.0", "debian")):
+            self.program("c++", f"echo '#define __GNUC__ {gcc}'")
+            self.program("cmake", f"echo cmake version {cmake}")
+            self.assertEqual(self.choice(), expected)
+        (self.work / "bin/c++").unlink()
+        self.assertIn("needs GCC 16", self.choice(TROUPE_DEPENDENCIES="debian", status=1))
+        self.assertRegex(self.shell("install_packages", status=1), "install micromamba.*GCC 16.*CMake 4.4")
+
     @unittest.skipUnless(IS_DEBIAN, "needs Debian")
     def test_only_a_user_who_may_use_sudo_installs_debian_packages(self):
         for answer, expected in (("sudo: a password is required", "debian"), ("Sorry, user u may not run sudo on h.", "conda")):
@@ -60,7 +73,7 @@ class Dependencies(ClusterCase):
         self.assertEqual((self.work / "created").read_text(), "a=1\na=2\n")
 
     def test_the_lock_has_every_requested_package(self):
-        requested, locked = ({line.split("=")[0] for line in (TOP / "tools/portable" / name).read_text().splitlines() if line and line[0] != "#"}
+        requested, locked = ({re.split("[=>]", line)[0] for line in (TOP / "tools/portable" / name).read_text().splitlines() if line and line[0] != "#"}
                              for name in ("environment.txt", "environment.lock"))
         self.assertLess(requested, locked)
 

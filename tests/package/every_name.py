@@ -36,7 +36,7 @@ def program(includes, names):
 
 def main():
     compiler, source, build, boost = sys.argv[1:]
-    command = [compiler, "-std=c++20", f"-I{source}/actors", f"-I{source}", f"-I{build}", "-idirafter", boost, "-xc++", "-"]
+    command = [compiler, "-std=c++23", f"-I{source}/actors", f"-I{source}", f"-I{build}", "-idirafter", boost, "-xc++", "-"]
     includes = "".join(f"#include <troupe/{path.name}>\n" for path in sorted(pathlib.Path(source, "actors/troupe").glob("*.h")))
     used = subprocess.run([*command, "-MM"], input=includes, capture_output=True, text=True, check=True).stdout.split()
     names = declared_names(pathlib.Path(path) for path in used if path.endswith(".h"))

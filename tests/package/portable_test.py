@@ -39,7 +39,7 @@ try:
 except ValueError:
     print("raised")
 """
-GLOO = """
+GROUP = """
 import troupe
 
 @troupe.remote(cpus=0)
@@ -169,7 +169,7 @@ class InBareRoot(PortableCase):
         self.install("3.11")
         self.start_head()
         self.start_node()
-        self.assertIn("joined", self.call("python3", "-c", GLOO, TROUPE_GROUP_TRANSPORT="gloo"))
+        self.assertIn("joined", self.call("python3", "-c", GROUP))
 
         (self.home / "in.jsonl.xz").write_bytes(lzma.compress(b'{"text": "unpacked"}\n'))
         (self.home / "data.yaml").write_text("input: in.jsonl.xz\noutput: {directory: out, format: jsonl}\n")
@@ -192,7 +192,7 @@ class InBareRoot(PortableCase):
         self.pip_install("troupe-cluster[grpc]")
         self.assertIn("gRPC", self.call(*deploy))
 
-    def test_a_node_downloads_the_command_and_its_libraries_from_another_installation(self):
+    def test_the_command_of_another_installation_deploys_a_model(self):
         self.install("3.14")
         self.start_head()
         self.start_node()
@@ -202,9 +202,9 @@ class InBareRoot(PortableCase):
         self.call("/opt/troupe/bin/troupe", "model", "push", "demo", "mymodel")
         self.check_model(self.call("/opt/troupe/bin/troupe", "serve", "deploy", "demo", "--port", "0", "--json"))
 
-    def check_compiler(self, version):
+    def test_the_archive_with_only_a_compiler(self):
         self.install("3.14")
-        compiler = conda_environment(f"compiler-{version}", f"gxx={version}", "sysroot_linux-64=2.28", "cmake", "ninja", "bash")
+        compiler = conda_environment("compiler-16", "gxx=16", "sysroot_linux-64=2.28", "cmake", "ninja", "bash")
         self.root.mount_read_only(compiler, compiler)
         self.root.path("bin").mkdir()
         self.root.path("bin/sh").symlink_to(compiler / "bin/bash")
@@ -219,12 +219,6 @@ class InBareRoot(PortableCase):
         self.start_node()
         self.call("build/named", "tally")
         self.assertEqual(self.call("python3", "-c", CALLER, "tally"), "103\n")
-
-    def test_the_oldest_compiler(self):
-        self.check_compiler(12)
-
-    def test_a_new_compiler(self):
-        self.check_compiler(15)
 
 
 class OnThisSystem(PortableCase):

@@ -16,7 +16,7 @@ ROW = re.compile(r"^// (.*)\nnamespace (row_\w+) .*", re.MULTILINE)
 
 def errors_of(command, path):
     """Returns each error with the lines before it, which tell where the template was used."""
-    flags = ["-std=c++20", "-fsyntax-only", "-fno-diagnostics-show-caret", "-ftemplate-backtrace-limit=0", f"-DPATH={path}"]
+    flags = ["-std=c++23", "-fsyntax-only", "-fno-diagnostics-show-caret", "-ftemplate-backtrace-limit=0", f"-DPATH={path}"]
     result = subprocess.run([*command, *flags, SOURCE], capture_output=True, text=True, check=False, env={**os.environ, "LC_ALL": "C"})
     errors, context = [], ""
     for line in result.stderr.splitlines():

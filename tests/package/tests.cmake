@@ -31,7 +31,7 @@ target_link_libraries(older_program PRIVATE troupe_actors)
 function(troupe_diagnostic_test name file message)
   troupe_test(Diagnostics.${name} LABELS actors NEEDS troupe_protocol TIMEOUT ${short_limit}
               PROPERTIES PASS_REGULAR_EXPRESSION "${message}"
-              COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -I${troupe_SOURCE_DIR}/actors -I${troupe_SOURCE_DIR}
+              COMMAND ${CMAKE_CXX_COMPILER} -std=c++23 -fsyntax-only -I${troupe_SOURCE_DIR}/actors -I${troupe_SOURCE_DIR}
                       -I${troupe_BINARY_DIR} -idirafter ${PFR_INCLUDE} ${CMAKE_CURRENT_SOURCE_DIR}/package/${file})
 endfunction()
 troupe_diagnostic_test(NamesOfTroupesOwn own_names.cpp "Troupe has a class of this name too: write yours with leading colons")

@@ -77,11 +77,15 @@ def add_module(kernel, name, loaded):
 
 
 def write_root(root, build, tests):
-    run("cpack", "--config", build / "CPackConfig.cmake", "-B", root.parent / "packages", "-D", "CPACK_DEBIAN_COMPRESSION_TYPE=zstd")
+    run("cmake", "--install", build, "--prefix", root.parent / "packages/prefix")
+    run(TOP / "tools/debian/make_package", root.parent / "packages/prefix", root.parent / "packages")
     package = next(root.parent.glob("packages/troupe_*.deb"))
     run("dpkg-deb", "--extract", package, root)
     run("dpkg-deb", "--control", package, root / "control")
     shutil.rmtree(root.parent / "packages")
+    # The guest shares only /usr, and the libraries of GCC 16 may be elsewhere.
+    for library in re.findall(r"=> (/(?!usr/|lib)\S+)", run("ldd", build / "bin/troupe").stdout):
+        run("install", "-D", library, root / library[1:])
     for name in ("dev", "proc", "sys", "run", "root", "tmp", "var/lib", "var/tmp", "etc/systemd/system", *(one.relative_to("/") for one in (TOP, build, RUNTIMES))):
         (root / name).mkdir(parents=True, exist_ok=True)
     for name in ("tmp", "var/tmp"):

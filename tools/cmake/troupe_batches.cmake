@@ -54,7 +54,7 @@ function(troupe_batch target name)
     set_property(TARGET ${target} PROPERTY SOURCES ${sources} ${units})
     target_include_directories(${target} PRIVATE ${troupe_${tree}_DIR})
     # g++ treats the included sources as headers.
-    target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
+    target_compile_options(${target} PRIVATE -Wno-subobject-linkage)
   endif()
   if(ARG_LIGHT)
     set_property(SOURCE ${units} APPEND PROPERTY COMPILE_OPTIONS ${TROUPE_LIGHT_OPTIONS})

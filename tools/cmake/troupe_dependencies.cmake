@@ -21,6 +21,7 @@ else()
   find_library(SIMDJSON_LIBRARY simdjson REQUIRED)
   find_library(PCRE2_LIBRARY pcre2-8 REQUIRED)
   find_library(UTF8PROC_LIBRARY utf8proc REQUIRED)
+  find_library(PUGIXML_LIBRARY pugixml REQUIRED)
 endif()
 find_program(CAPNP_COMPILER capnp REQUIRED)
 pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
@@ -43,23 +44,10 @@ find_path(ARCHIVE_INCLUDE archive.h REQUIRED)  # The library is loaded when it i
 find_path(SIMDJSON_INCLUDE simdjson.h REQUIRED)
 find_path(PCRE2_INCLUDE pcre2.h REQUIRED)
 find_path(UTF8PROC_INCLUDE utf8proc.h REQUIRED)
+find_path(PUGIXML_INCLUDE pugixml.hpp REQUIRED)
 set(TROUPE_PUBLIC_INCLUDES ${ASIO_INCLUDE} ${CEREAL_INCLUDE} ${XXHASH_INCLUDE})
 if(TROUPE_TOOLCHAIN)  # Its installation has copies of these headers.
   list(TRANSFORM TROUPE_PUBLIC_INCLUDES REPLACE ".+" "$<BUILD_INTERFACE:\\0>")
-endif()
-
-# Gloo, only for comparisons with Troupe's own collectives.
-troupe_optional_part(TROUPE_GLOO)
-set(TROUPE_HAS_GLOO OFF)
-set(GLOO_LIBRARY "")
-if(TROUPE_GLOO)
-  find_package(Gloo QUIET)
-  if(Gloo_FOUND)
-    set(TROUPE_HAS_GLOO ON)
-    set(GLOO_LIBRARY gloo)
-  else()
-    troupe_part_is_missing(TROUPE_GLOO "Gloo was not found: install its development package, such as libgloo-dev")
-  endif()
 endif()
 
 # Chart.js, for the dashboard and the sweep report. The browser build is chart.min.js in version 3 and chart.umd.* in 4.

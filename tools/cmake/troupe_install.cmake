@@ -17,7 +17,7 @@ if(TROUPE_TOOLCHAIN)
   endforeach()
   install(FILES ${ASIO_INCLUDE}/asio.hpp ${XXHASH_INCLUDE}/xxhash.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe)
 endif()
-if(TROUPE_CAPNP_OVERRIDES)  # A user's compiler may be newer than the one of this build.
+if(TROUPE_CAPNP_OVERRIDES)
   install(DIRECTORY ${TROUPE_CAPNP_OVERRIDES}/kj DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe)
 endif()
 install(EXPORT TroupeTargets NAMESPACE troupe:: DESTINATION ${folder})
@@ -31,7 +31,7 @@ install(DIRECTORY ${troupe_BINARY_DIR}/core/protocol DESTINATION ${CMAKE_INSTALL
 install(FILES ${PFR_INCLUDE}/boost/pfr.hpp DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe/boost)
 install(DIRECTORY ${PFR_INCLUDE}/boost/pfr DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe/boost)
 install(DIRECTORY ${troupe_SOURCE_DIR}/actors/torch/troupe DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe)
-install(FILES ${CMAKE_CURRENT_LIST_DIR}/TroupeTorch.cmake DESTINATION ${folder})
+install(FILES ${CMAKE_CURRENT_LIST_DIR}/TroupeCompiler.cmake ${CMAKE_CURRENT_LIST_DIR}/TroupeTorch.cmake DESTINATION ${folder})
 
 set(TROUPE_IS_SELF_CONTAINED OFF)
 if(TROUPE_TOOLCHAIN)

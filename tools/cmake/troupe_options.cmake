@@ -1,13 +1,9 @@
 # Compiler flags, sanitizers, ccache.
-# g++ 12 reports moved-from variants as uninitialised when it optimises.
-add_compile_options(-Wall -Wextra -Wno-missing-field-initializers -Wno-maybe-uninitialized -fno-omit-frame-pointer)
-# g++ 12 warns about KJ's lambdas without members; both it and g++ 14 take the short form of a string that is added
-# to for all that it may hold.
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  add_compile_options(-Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread)
-  # g++ 16 reports paths that cannot occur: for temporaries in one arm of `?:`, and for an insertion into a vector.
-  add_compile_options(-Wno-dangling-pointer -Wno-free-nonheap-object)
-endif()
+add_compile_options(-Wall -Wextra -Wno-missing-field-initializers -fno-omit-frame-pointer)
+# When it optimizes, g++ reports paths that cannot occur: for moved-from variants, for the short form of a string that is
+# appended to, for temporaries in one arm of `?:`, and for an insertion into a vector.
+add_compile_options(-Wno-maybe-uninitialized -Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread
+                    -Wno-dangling-pointer -Wno-free-nonheap-object)
 # What another project wants to be warned of, or to fail for, is in its own files.
 if(NOT PROJECT_IS_TOP_LEVEL)
   set(CMAKE_COMPILE_WARNING_AS_ERROR OFF)
@@ -22,7 +18,7 @@ endif()
 set(TROUPE_LIGHT_OPTIONS "")
 if(CMAKE_BUILD_TYPE MATCHES "Rel")
   set(TROUPE_LIGHT_OPTIONS -O1)
-  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT TROUPE_SANITIZE)
+  if(NOT TROUPE_SANITIZE)
     # These passes take an eighth of the time at -O1. -Og would save as much, but it also inlines far less.
     list(APPEND TROUPE_LIGHT_OPTIONS -fno-dse -fno-forward-propagate -fno-ipa-modref -fno-ipa-reference
          -fno-move-loop-invariants -fno-thread-jumps -fno-tree-bit-ccp -fno-tree-dominator-opts -fno-tree-dse -fno-tree-fre
@@ -32,18 +28,13 @@ if(CMAKE_BUILD_TYPE MATCHES "Rel")
   string(REPLACE "-g" "-g1" CMAKE_CXX_FLAGS_RELWITHDEBINFO "${CMAKE_CXX_FLAGS_RELWITHDEBINFO}")
   add_link_options(-Wl,--gc-sections)
   add_compile_options(-ffunction-sections -fdata-sections)
-  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13
-     AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
     # -O2 implies these. Without them, the files at -O1 could not use the precompiled headers of the files at -O2.
     add_compile_options(-munroll-only-small-loops -mvzeroupper)
-  elseif(TROUPE_TOOLCHAIN AND NOT TROUPE_SANITIZE)
-    list(APPEND TROUPE_LIGHT_OPTIONS -mvzeroupper)  # The same for GCC 12.4.
   endif()
 endif()
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  # By default, g++ collects its garbage several times in each large unit. This value is in KiB.
-  add_compile_options(--param=ggc-min-heapsize=786432)
-endif()
+# By default, g++ collects its garbage several times in each large unit. This value is in KiB.
+add_compile_options(--param=ggc-min-heapsize=786432)
 # Sanitizers: light optimisation builds in half the time.
 if(TROUPE_SANITIZE)
   add_compile_options(-O1)
@@ -75,7 +66,7 @@ endif()
 # A change of the library links some sixty programs again.
 find_program(TROUPE_MOLD mold)
 if(TROUPE_MOLD AND PROJECT_IS_TOP_LEVEL AND NOT TROUPE_SANITIZE AND NOT TROUPE_TOOLCHAIN)
-  add_link_options(-fuse-ld=mold)
+  set(CMAKE_LINKER_TYPE MOLD)
 endif()
 find_program(TROUPE_CCACHE ccache)
 if(TROUPE_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)

@@ -4,11 +4,8 @@ set(TROUPE_TEST_OPTIONS "")
 set(TROUPE_BUSY_TEST_OPTIONS "")  # Added for the test code that computes enough to repay optimization.
 set(TROUPE_GTEST_OPTIONS "")      # Added for the GoogleTest programs.
 if(TROUPE_SANITIZE)
-  set(TROUPE_TEST_OPTIONS -Og)
-  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-    # The same checks become function calls.
-    list(APPEND TROUPE_TEST_OPTIONS --param=asan-instrumentation-with-call-threshold=0)
-  endif()
+  # With this parameter, the same checks become function calls.
+  set(TROUPE_TEST_OPTIONS -Og --param=asan-instrumentation-with-call-threshold=0)
 elseif(CMAKE_BUILD_TYPE MATCHES "Rel")
   set(TROUPE_TEST_OPTIONS -O0)
   set(TROUPE_BUSY_TEST_OPTIONS -O1)

@@ -49,10 +49,10 @@ class ForeignNameFinder : public clang::RecursiveASTVisitor<ForeignNameFinder> {
   // Returns true, so that the traversal continues.
   bool check(clang::SourceLocation use, const clang::NamedDecl* named) {
     llvm::StringRef user = file_of(use);
-    if (named == nullptr || named->isImplicit() || !user.endswith(".cpp")) return true;
+    if (named == nullptr || named->isImplicit() || !user.ends_with(".cpp")) return true;
     for (const clang::Decl* declaration : named->redecls()) {
       llvm::StringRef owner = file_of(declaration->getLocation());
-      if (owner == user || !owner.endswith(".cpp")) return true;
+      if (owner == user || !owner.ends_with(".cpp")) return true;
     }
     const clang::SourceManager& sources = context_.getSourceManager();
     report_ << sources.getExpansionLoc(use).printToString(sources) << ": error: '" << named->getNameAsString()

@@ -43,6 +43,14 @@ can_install_debian_packages() {
   answer=$(LC_ALL=C sudo -n -v 2>&1) || [[ $answer == *"password is required"* ]]
 }
 
+# Debian's own compiler and CMake are too old, so its libraries can be used only with those in PATH.
+has_build_tools() {
+  local gcc cmake
+  gcc=$("${CXX:-c++}" -dM -E -xc++ /dev/null 2>/dev/null) && cmake=$(cmake --version 2>/dev/null) || return 1
+  [[ $gcc =~ __GNUC__\ ([0-9]+) ]] && ((BASH_REMATCH[1] >= 16)) &&
+    [[ $cmake =~ ([0-9]+)\.([0-9]+) ]] && ((BASH_REMATCH[1] * 100 + BASH_REMATCH[2] >= 404))
+}
+
 is_built_with_toolchain() { grep -sq '^TROUPE_TOOLCHAIN:' "build/$1/CMakeCache.txt"; }
 
 # choose_dependencies LIST…: decides where the compiler and the libraries come from. A build with conda-forge's stays with them.
@@ -50,10 +58,12 @@ choose_dependencies() {
   [ -z "$dependencies" ] || return 0
   dependencies=${TROUPE_DEPENDENCIES:-}
   case $dependencies in
-    debian|conda) ;;
+    conda) ;;
+    debian) has_build_tools || fail "TROUPE_DEPENDENCIES=debian needs GCC 16 as c++ and CMake 4.4 in PATH" ;;
     "")
       dependencies=conda
-      if ! is_built_with_toolchain release && { [ -z "$(missing_packages "$@")" ] || can_install_debian_packages; }; then
+      if ! is_built_with_toolchain release && has_build_tools &&
+        { [ -z "$(missing_packages "$@")" ] || can_install_debian_packages; }; then
         dependencies=debian
       fi ;;
     *) fail "TROUPE_DEPENDENCIES must be debian or conda, got $dependencies" ;;
@@ -68,9 +78,15 @@ install_packages() {
     [ "$python" != /usr/bin/python3 ] || use_toolchain
     return
   fi
+  install_debian_packages "$@"
+  install_boost
+}
+
+# install_debian_packages LIST…
+install_debian_packages() {
   local missing line name names
   mapfile -t missing < <(missing_packages "$@")
-  [ ${#missing[@]} -gt 0 ] || { install_boost; return 0; }
+  [ ${#missing[@]} -gt 0 ] || return 0
   command -v apt-get >/dev/null || fail "apt-get is not available; install these packages manually: ${missing[*]}"
   say "installing ${#missing[@]} packages"
   as_root apt-get update -qq
@@ -86,7 +102,6 @@ install_packages() {
     chosen+=("$pick")
   done
   apt_install "${chosen[@]}"
-  install_boost
 }
 
 # RUNLEVEL keeps services from starting, because each head starts its own Redis.

@@ -15,8 +15,6 @@ RUNTIME_LIBRARIES = {"libstdc++.so.6", "libgcc_s.so.1"}
 GLIBC_LIBRARIES = {"ld-linux-x86-64.so.2", "libc.so.6", "libdl.so.2", "libm.so.6", "libpthread.so.0", "libresolv.so.2", "librt.so.1", "libutil.so.1"}
 OPENED_BY_NAME = {"libarchive.so.13"}
 MAX_GLIBC = (2, 28)
-# The symbol versions of GCC 12's libstdc++.
-MAX_FOR_LINKED_LIBRARIES = {"GLIBCXX": (3, 4, 30), "CXXABI": (1, 3, 13)}
 
 
 def output_of(*command: object) -> str:
@@ -30,10 +28,10 @@ def is_elf(path: Path) -> bool:
         return file.read(4) == b"\x7fELF"
 
 
-def check_versions(path: Path, family: str, limit: tuple[int, ...]) -> None:
-    for version in re.findall(rf"Name: {family}_([0-9.]+) +Flags", output_of("readelf", "--version-info", path)):
-        if tuple(map(int, version.split("."))) > limit:
-            raise SystemExit(f"{path} needs {family}_{version}, but at most {'.'.join(map(str, limit))} is allowed")
+def check_glibc_version(path: Path) -> None:
+    for version in re.findall(r"Name: GLIBC_([0-9.]+) +Flags", output_of("readelf", "--version-info", path)):
+        if tuple(map(int, version.split("."))) > MAX_GLIBC:
+            raise SystemExit(f"{path} needs GLIBC_{version}, but at most {'.'.join(map(str, MAX_GLIBC))} is allowed")
 
 
 def private_name(soname: str) -> str:
@@ -71,8 +69,6 @@ class Bundle:
             self.copy(source, target)
             return
         library = self.add_library(output_of("patchelf", "--print-soname", source).strip())
-        for family, limit in MAX_FOR_LINKED_LIBRARIES.items():
-            check_versions(library, family, limit)
         target.symlink_to(library.name)
 
     def relocate_new_files(self) -> None:
@@ -91,7 +87,7 @@ class Bundle:
         path.chmod(0o755)
         output_of("strip", "--strip-unneeded", path)
         self.remove_build_paths(path)
-        check_versions(path, "GLIBC", MAX_GLIBC)
+        check_glibc_version(path)
         for needed in set(output_of("patchelf", "--print-needed", path).split()) - GLIBC_LIBRARIES:
             is_own = (path.parent / needed).exists() and path.parent / needed not in self.sources
             if not is_own and (name := self.add_library(needed).name) != needed:

@@ -12,8 +12,8 @@ find_conda() {
 
 require_conda() {
   find_conda >/dev/null || fail "install micromamba, mamba or conda, which need no root, and run this command again; see" \
-    "https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html. On Debian 12 or 13, root can instead" \
-    "install the packages that tools/lib/packages lists, and for tools/test also those in tools/lib/packages.tests."
+    "https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html. On Debian 12 or 13 with root" \
+    "or sudo, you can instead put GCC 16 (as c++) and CMake 4.4 in PATH."
 }
 
 # conda_create DIRECTORY FILE: FILE lists the packages.
@@ -59,7 +59,7 @@ install_chart_library() {
 # Installs the environment, and makes this shell build with it.
 use_toolchain() {
   local packages
-  [ "$(uname -m)" = x86_64 ] || fail "the conda-forge environment is locked for x86_64, got $(uname -m); build on Debian 12 or 13"
+  [ "$(uname -m)" = x86_64 ] || fail "the conda-forge environment is locked for x86_64, got $(uname -m); build on Debian 12 or 13 with GCC 16 and CMake 4.4"
   mapfile -t packages < <(grep -v '^#' tools/portable/environment.lock)
   conda_environment "$toolchain" "${packages[@]}"
   dependencies=conda

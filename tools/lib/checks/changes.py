@@ -10,11 +10,16 @@ from pathlib import Path
 # The last commit at which `tools/test --all` passed.
 VERIFIED_COMMIT = "tools/lib/verified_commit"
 # The last commit at which all files passed the linters. It is the verified commit or a later one.
+EXEMPT = "tools/lib/lint_exempt"
 LINTED_COMMIT = "tools/lib/linted_commit"
 # In a build directory: the snapshot of the files with which the tests last passed.
 LAST_PASSED = "last_passed"
 # The same for the quick tier alone.
 QUICK_PASSED = "quick_passed"
+
+
+def exempt_files(text: str) -> set[str]:
+    return {line for line in text.splitlines() if not line.startswith("#")}
 
 
 class Repository:

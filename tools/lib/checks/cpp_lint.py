@@ -20,7 +20,7 @@ from checks import CACHE, TOP, report_not_run
 from checks.build_graph import Dependencies, Unit, read_units
 
 # Each version of clang-tidy adds checks and extends existing ones, so only one version can decide whether code is clean.
-CLANG_TIDY_VERSION = 14
+CLANG_TIDY = "clang-tidy-22"
 PLUGIN = "tools/lib/lint_plugin.cpp"
 # The default depth of the static analyzer triples the time.
 ANALYZER_LIMITS = ["-Xclang", "-analyzer-config", "-Xclang", "mode=shallow,max-nodes=20000"]
@@ -31,14 +31,14 @@ Item = TypeVar("Item")
 
 def clang_tidy_version() -> str:
     """Returns an empty string unless the required version is installed."""
-    if shutil.which("clang-tidy") is None:
+    if shutil.which(CLANG_TIDY) is None:
         return ""
-    output = subprocess.run(["clang-tidy", "--version"], capture_output=True, text=True, check=True).stdout
-    return next((line for line in output.splitlines() if f"version {CLANG_TIDY_VERSION}." in line), "")
+    output = subprocess.run([CLANG_TIDY, "--version"], capture_output=True, text=True, check=True).stdout
+    return next(line for line in output.splitlines() if "version" in line)
 
 
 def plugin_flags() -> tuple[str, ...]:
-    llvm = Path(shutil.which("clang-tidy") or "").resolve().parent.parent
+    llvm = Path(shutil.which(CLANG_TIDY) or "").resolve().parent.parent
     return ("-std=c++17", "-fPIC", "-fno-rtti", "-isystem", str(llvm / "include"))
 
 
@@ -49,7 +49,7 @@ def build_plugin() -> Path:
         command = ["c++", *plugin_flags(), "-shared", "-o", f"{plugin}.partial", str(TOP / PLUGIN)]
         script = f'[ -e "{plugin}" ] || {{ "$@" && mv "{plugin}.partial" "{plugin}"; }}'
         if subprocess.run(["flock", "--wait", "600", f"{plugin}.lock", "sh", "-c", script, "sh", *command], check=False).returncode != 0:
-            sys.exit(f"lint: cannot build {PLUGIN}; install libclang-dev and llvm-dev in the version of clang-tidy")
+            sys.exit(f"lint: cannot build {PLUGIN}; install libclang-22-dev and llvm-22-dev")
     return plugin
 
 
@@ -74,7 +74,7 @@ def foreign_names(batch: Path, flags: Sequence[str], directory: Path) -> str:
 
     The build decides whether the code is valid. clang rejects a few expressions that g++ accepts, and continues after them."""
     # clang-tidy requires a check. This one reports nothing, because the sources are not the main file.
-    command = ["clang-tidy", "--quiet", "--checks=-*,modernize-use-nullptr", f"--load={build_plugin()}", str(batch)]
+    command = [CLANG_TIDY, "--quiet", "--checks=-*,modernize-use-nullptr", f"--load={build_plugin()}", str(batch)]
     with tempfile.TemporaryDirectory() as scratch:
         report = Path(scratch, "report")
         environment = {**os.environ, "TROUPE_FOREIGN_NAMES": str(report)}
@@ -105,7 +105,7 @@ def regrouped_targets(old: str, new: str) -> set[str]:
 
 
 def uses_libtorch(unit: Unit) -> bool:
-    """clang cannot parse libtorch's headers together with the standard library of g++ 12."""
+    """clang needs about a minute for libtorch's headers in each unit, so these units are not checked."""
     return any("torch/csrc/api/include" in flag for flag in unit.flags)
 
 
@@ -157,7 +157,7 @@ class CppLint:
     def missing_prerequisites(self) -> list[str]:
         """Returns what this machine lacks for checking all files."""
         is_present = {
-            f"clang-tidy {CLANG_TIDY_VERSION}": bool(self.version),
+            CLANG_TIDY: bool(self.version),
             "the CUDA headers": self.has_target("emulated_cuda"),
             "nanobind": self.has_target("troupe_python"),
         }
@@ -219,7 +219,7 @@ class CppLint:
         joined = self.scratch / f"{self.tidy_marks(names[0])[0].name}.cpp"
         joined.write_text("\n".join(line for _, line in lines))
         only = json.dumps([{"name": name} for name in [joined.name, *included]])
-        command = ["clang-tidy", "--quiet", f"--config-file={TOP}/.clang-tidy", "--header-filter=.*", f"--line-filter={only}"]
+        command = [CLANG_TIDY, "--quiet", f"--config-file={TOP}/.clang-tidy", "--header-filter=.*", f"--line-filter={only}"]
         command += [f"--load={build_plugin()}", str(joined)]
         if len(sources) > 1:  # A namespace alias that two of the files declare would count as unused.
             command.append("--checks=-misc-unused-alias-decls")
@@ -254,7 +254,7 @@ class CppLint:
     def check(self, linted: set[str], changed: set[str], regrouped: set[str]) -> bool:
         is_clean = self.check_headers(changed)
         if not self.version:
-            report_not_run(f"the C++ linter, which needs clang-tidy {CLANG_TIDY_VERSION}")
+            report_not_run(f"the C++ linter, which needs {CLANG_TIDY}")
             return is_clean
         is_clean &= self.check_batches(changed, regrouped)
         return self.check_tidy(linted if ".clang-tidy" in changed else linted & changed) and is_clean

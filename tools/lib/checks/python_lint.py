@@ -8,7 +8,7 @@ from pathlib import Path
 
 from checks import CACHE, TOP
 
-RUFF = "ruff==0.17.8"
+RUFF = "ruff==0.17.9"
 CONFIGURATION = {"pyproject.toml", "tools/lib/mypy.ini", "tools/lib/checks/python_lint.py"}
 
 
@@ -19,12 +19,12 @@ def is_python(name: str) -> bool:
     return path.is_file() and "." not in path.name and path.read_bytes()[:64].startswith(b"#!/usr/bin/env python3")
 
 
-def run_ruff(scripts: list[str]) -> bool:
+def run_ruff(command: str, *arguments: str) -> bool:
     tools = CACHE / RUFF
     if not tools.exists():
         install = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
         subprocess.run([*install, "--target", str(tools), RUFF], check=True)
-    return subprocess.run([str(tools / "bin" / "ruff"), "check", "--quiet", "--no-cache", *scripts], cwd=TOP, check=False).returncode == 0
+    return subprocess.run([str(tools / "bin" / "ruff"), command, "--quiet", "--no-cache", *arguments], cwd=TOP, check=False).returncode == 0
 
 
 def run_mypy(scripts: list[str]) -> bool:
@@ -45,4 +45,4 @@ def check_python(linted: set[str], changed: set[str], jobs: int) -> bool:
     groups = [[name for name in scripts if Path(name).parent == directory] for directory in directories]
     print(f"lint: {len(selected)} Python files", flush=True)
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
-        return all([run_ruff(selected), *pool.map(run_mypy, groups)])
+        return all([run_ruff("check", *selected), *pool.map(run_mypy, groups)])
