@@ -202,13 +202,28 @@ troupe_test_program(gpu_fault SOURCES health/gpu_fault.cpp DEPENDS troupe_core)
 troupe_script_tests(Health health LABELS health NEEDS gpu_fault health_probe security_probe ${emulator} TESTS Nodes Stalls Topology Training)
 
 # The command line.
-troupe_script_tests(Cli cli LABELS cli TESTS Aliases Help Plan)
+troupe_script_tests(Cli cli LABELS cli TESTS Help Options Plan)
 
 # Programs and state of earlier releases.
 include(compatibility/programs.cmake)
 troupe_script_tests(Compatibility compatibility ON_CLUSTER LABELS compatibility sweep TESTS Sweeps)
 troupe_test(Compatibility.Samples LABELS compatibility NEEDS troupe compatibility_programs
             COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/compatibility/stored_test.py)
+if(NOT TROUPE_SANITIZE)  # The Python pages would need the sanitizer preloaded.
+  set(documented builds coordination data devices first function gang handler jobs metrics model own_class records sweep
+                 training unit_test work workflow)
+  list(TRANSFORM documented PREPEND snippet_)
+  list(APPEND documented bank digits halo_exchange hello monte_carlo order pbt_digits publish_subscribe reinforcement
+                         snippets sort_records sweep_digits tree_reduction warehouse word_count)
+  if(TROUPE_HAS_TORCH)
+    list(APPEND documented conv snippet_torch_parallel snippet_torch_training)
+  endif()
+  if(TROUPE_HAS_PYTHON)
+    list(APPEND documented troupe_python)
+  endif()
+  troupe_script_tests(Compatibility compatibility LABELS compatibility NEEDS ${documented} TIMEOUT ${chaos_limit} TESTS Programs)
+  set_tests_properties(Compatibility.Programs PROPERTIES RESOURCE_LOCK port_8000)
+endif()
 
 # troupe_guide_test(NAME PAGE COMPONENT [TARGET…]): runs the shell blocks of a page.
 function(troupe_guide_test name page component)

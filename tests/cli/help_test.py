@@ -17,7 +17,6 @@ from support.processes import troupe
 
 Command = tuple[str, ...]
 
-OLD_FLAGS = re.compile(r"--(folder|ship|time|notice|head-patience|fact)(?![\w-])")
 PARSER_TYPES = re.compile(r"\b(TEXT|U?INT|FLOAT|BOOLEAN|ENUM|REQUIRED|FOLDER)\b| in \[|Needs:|Excludes:")
 # These commands use only this machine's files, or start a cluster themselves. All others need --head.
 WITHOUT_HEAD = re.compile(r"head|restore|bench|simulate|completion|version|model \w+|slurm \w+|checkpoint \w+|plan \w+|data (?!prepare)\w+|sweep (?!run|resume)\w+")
@@ -89,13 +88,12 @@ class Help(unittest.TestCase):
         self.assertIn("\nUsage: troupe job submit [OPTIONS] COMMAND...\n", help_of(("job", "submit")))
         self.assertIn("\nUsage: troupe sweep tell [OPTIONS] DIR NUMBER [VALUE...]\n", help_of(("sweep", "tell")))
 
-    def test_lines_are_wrapped_and_have_no_parser_types_or_old_names(self) -> None:
+    def test_lines_are_wrapped_and_have_no_parser_types(self) -> None:
         for command in commands():
             for line in help_of(command).splitlines():
                 with self.subTest(command=command, line=line):
                     self.assertLessEqual(len(line), 80)
                     self.assertNotRegex(line, PARSER_TYPES)
-                    self.assertNotRegex(line, OLD_FLAGS)
 
     def test_options_have_a_description_and_a_default(self) -> None:
         for command in commands():
@@ -164,7 +162,6 @@ class UsageErrors(unittest.TestCase):
             "job submit --cpus nan true": '--cpus: expected a finite number >= 0, got "nan"',
             "job submit --estimate soon true": "--estimate: expected a duration",
             "job submit --workdri . true": "unknown option --workdri; did you mean --workdir?",
-            "job submit --foldr . true": "unknown option --foldr\n",
             "job submit": "see `troupe job submit --help`",
             "job logs": "JOB is required",
             "job --json list": "--json must come after `troupe job list`",

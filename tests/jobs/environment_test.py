@@ -62,7 +62,7 @@ class Environment(SharedClusterCase):
             self.assertEqual(self.output(self.write(name, "command: echo $WORD\nenv: {WORD: read}\n")), b"read\n")
 
     def test_numbers_without_units_are_refused(self):
-        for key, number in (("time", "30"), ("time_limit", "30"), ("memory", "16")):
+        for key, number in (("estimate", "30"), ("time_limit", "30"), ("memory", "16")):
             file = self.write("job.yaml", f"command: 'true'\n{key}: {number}\n")
             self.assertRegex(self.cluster.text("job", "submit", file, status=1), f"{key}: .*unit.* {number}")
             option = "--" + key.replace("_", "-")

@@ -68,11 +68,6 @@ class Limits(SharedClusterCase):
             self.assertIn("teaching", self.cluster.text("job", "submit", "--queue", "teaching", "--gpus", "1", "--", "true", status=1))
             self.cluster.run("job", "submit", "--wait", "--queue", "teaching", "--", "true")
 
-    def test_the_time_option_notes_that_it_is_an_estimate(self):
-        done = self.cluster.run("job", "submit", "--hold", "--time", "1h", "--", "true")
-        self.assertIn(b"--time-limit", done.stderr)
-        self.assert_fields(self.cluster.jobs()[-1], estimate=3600, time_limit=None)
-
     def test_a_backfilled_job_that_overruns_gives_way_when_that_helps(self):
         first = self.cluster.submit_script(UNTIL_GO, "--cpus", "3", "--estimate", "1h")
         self.cluster.wait_for_state(first, "running")

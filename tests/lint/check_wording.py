@@ -12,7 +12,6 @@ import subprocess
 import sys
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
-ALIAS_PAGE = "docs/reference/aliases.md"
 STORED_VALUE = "// wording: a stored value"  # Marks a literal that is part of a format and cannot change.
 STANDARD_TERMS = {
     r"anew|made again": "restarted, recreated",
@@ -58,9 +57,8 @@ def texts_of(name, source):
     """Yields (line, text) for everything in a file that users read."""
     suffix = pathlib.Path(name).suffix
     if suffix in (".md", ".html", ".service") or name.endswith(".1.in"):
-        if name != ALIAS_PAGE:
-            for block in re.finditer(r"(?:.+\n?)+", source):
-                yield source.count("\n", 0, block.start()) + 1, block[0]
+        for block in re.finditer(r"(?:.+\n?)+", source):
+            yield source.count("\n", 0, block.start()) + 1, block[0]
     elif name.startswith("tests/"):
         return
     elif suffix in (".h", ".cpp", ".cu"):
@@ -91,7 +89,6 @@ def check_the_checker():
     assert list(findings("a.py", 'print(f"{x} is no number")'))
     assert list(findings("a.js", "label(`${n} alarms`)"))
     assert not list(findings("a.cpp", '// It is made anew.\nkey("folder");'))
-    assert not list(findings(ALIAS_PAGE, "The tokeniser has an alias.\n"))
 
 
 def main():

@@ -45,7 +45,7 @@ class Site(unittest.TestCase):
         text = self.text_of("reference/api/options.html")
         self.assertRegex(text, r"ActorOptions& name\(std::string value\);\s+A cluster-wide name")
         self.assertNotIn("name_", text)
-        self.assertRegex(self.text_of("reference/api/gang.html"), r"PlacementGroupOptions\s+using PlacementGroupOptions = GangOptions;")
+        self.assertRegex(self.text_of("reference/api/gang.html"), "class PlacementGroupOptions")
         self.assertIn("class Tensor", self.text_of("reference/api/tensor.html"))
 
     def test_the_command_reference_has_nested_commands(self):

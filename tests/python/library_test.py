@@ -245,7 +245,6 @@ class Library(unittest.TestCase):
                     self.assertRegex(stubs, rf"(?m)^ *(def |class )?{member}\b")
 
     def test_the_extension_has_what_the_stubs_of_public_classes_declare(self):
-        """Compatibility.Interface relies on the stubs."""
         stubs = ast.parse((PACKAGES / "troupe/_native.pyi").read_text())
         public = troupe.__all__ + troupe.jobs.__all__
         for cls in (node for node in stubs.body if isinstance(node, ast.ClassDef) and node.name in public):

@@ -41,7 +41,7 @@ INNER_HEADERS = {
 SETTINGS = {
     "QUIET": "YES", "WARN_IF_UNDOCUMENTED": "NO", "EXTRACT_ALL": "YES", "GENERATE_HTML": "NO", "GENERATE_LATEX": "NO",
     "GENERATE_XML": "YES", "XML_PROGRAMLISTING": "NO", "HAVE_DOT": "NO", "MARKDOWN_SUPPORT": "NO", "AUTOLINK_SUPPORT": "NO",
-    "EXCLUDE_SYMBOLS": "detail", "PREDEFINED": "TROUPE_API_LEVEL=4 __cplusplus=202002L __attribute__(x)=", "SEARCH_INCLUDES": "NO",
+    "EXCLUDE_SYMBOLS": "detail", "PREDEFINED": "__cplusplus=202002L __attribute__(x)=", "SEARCH_INCLUDES": "NO",
     "MACRO_EXPANSION": "YES", "EXPAND_ONLY_PREDEF": "YES",
 }  # fmt: skip
 
@@ -156,21 +156,6 @@ def file_comment(path: str) -> str:
     return comment_as_markdown("\n".join(line.removeprefix("//") for line in lines))
 
 
-def with_current_names(sections: dict[str, list[str]]) -> Iterator[tuple[str, list[str]]]:
-    """A renamed class keeps its declaration and gets an alias. Both share a section under the alias's name."""
-    aliases = {}
-    for title, texts in sections.items():
-        if match := re.match(r"```cpp\nusing (\w+) = (\w+);", texts[0]):
-            target = title.removesuffix(match[1]) + match[2]
-            if re.match(r"```cpp\n(class|struct) ", sections.get(target, [""])[0]):
-                aliases[target] = title
-    for title, texts in sections.items():
-        if title in aliases:
-            yield aliases[title], sections[aliases[title]] + texts
-        elif title not in aliases.values():
-            yield title, texts
-
-
 def page(path: str, name: str, declared: list[Declaration]) -> str:
     sections: dict[str, list[str]] = defaultdict(list)  # Overloads share a section.
     for declaration in sorted(declared, key=lambda one: (one.file != path, one)):
@@ -178,7 +163,7 @@ def page(path: str, name: str, declared: list[Declaration]) -> str:
     blocks = [f"# troupe/{escape(name)}", code_block(f"#include <troupe/{name}>", "cpp"), file_comment(path)]
     if not sections:  # The header only includes others.
         blocks += [f"* [{escape(one)}](/actors/troupe/{one})" for one in re.findall(r'#include "troupe/(\w+\.h)"', (TOP / path).read_text())]
-    for title, texts in with_current_names(sections):
+    for title, texts in sections.items():
         blocks += [f"## {escape(title)}", *texts]
     return "\n\n".join(blocks) + "\n"
 
