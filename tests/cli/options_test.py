@@ -36,6 +36,29 @@ class Files(Commands):
             file.write_bytes(text.encode(encoding))
             self.assertIn('"a":"é€"', self.troupe("sweep", "ask", str(self.directory / encoding), "--file", str(file)), encoding)
 
+    def test_a_file_that_is_not_utf8_is_refused_with_its_line(self) -> None:
+        self.start_head()
+        file = self.directory / "saved.yaml"
+        cluster = self.write("cluster.yaml", "nodes: [{count: 1, gpus: 1, cpus: 1}]\n")
+        commands = (
+            ("sweep", "preview"),
+            ("workflow", "run"),
+            ("job", "submit"),
+            ("queue", "set"),
+            ("serve", "deploy"),
+            ("data", "prepare"),
+            ("simulate", "--cluster", cluster, "--trace"),
+        )
+        text = "name: Zürich\r\n"
+        one_bad_byte = text.encode() + b"# caf\xe9\r\n"
+        for content, line in ((one_bad_byte, 2), (text.encode("utf-16"), 1), (text.encode("utf-16-le"), 1)):
+            file.write_bytes(content)
+            for command in commands:
+                with self.subTest(command=command[0], content=content):
+                    message = self.troupe(*command, str(file), status=1)
+                    self.assertIn(f"saved.yaml:{line}: expected UTF-8 text", message)
+                    self.assertIn("save the file as UTF-8", message)
+
     def test_help_is_also_a_command(self) -> None:
         self.assertEqual(self.troupe("help", "job"), self.troupe("job", "--help"))
 

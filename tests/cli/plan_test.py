@@ -57,7 +57,7 @@ class Plan(unittest.TestCase):
         arguments = ["--cost-model", self.write("costs.yaml", COST_MODEL), "--gpus", 4, "--max-length", 2048, "--batch-size", 2, "--batches", 1]
         text = "1000\n5000\n1024\n"
         windows = "length\r\n" + text.replace("\n", "\r\n")
-        for content in (text, gzip.compress(text.encode()), windows.encode("utf-8-sig"), windows.encode("utf-16")):
+        for content in (text, gzip.compress(text.encode()), windows.encode("utf-8-sig")):
             result = plan("flexsp", "--lengths", self.write("lengths", content), *arguments, "--svg", self.directory / "groups.svg")
             # Two groups of 2 take 1024 * (1 + 1) / 2 ms, and one group of 4 takes 2048 * (1 + 4) / 4 ms.
             self.assertEqual((result["speedup"], result["tokens_per_gpu"], result["dropped_sequences"]), (2.5, 1024, 1))

@@ -195,9 +195,16 @@ class Containers(PipelineCase):
 
     def test_csv_with_all_columns(self):
         expected = [{"id": "1", "body": "a, b\nc"}, {"id": "2", "body": ""}]
-        for content in ('id,body\n1,"a, b\nc"\n2,\n', '\ufeffReviews;\r\n;\r\nid;body\r\n1;"a, b\nc"\r\n2;\r\n', 'Reviews\nid\tbody\n1\t"a, b\nc"\n2\t\n'):
-            self.assertEqual(self.convert(input=self.write("a.csv", content).name), expected)
+        for separator, content in (
+            (",", 'id,body\n1,"a, b\nc"\n2,\n'),
+            (";", '\ufeffReviews;\r\n;\r\nid;body\r\n1;"a, b\nc"\r\n2;\r\n'),
+            ("\t", 'Reviews\nid\tbody\n1\t"a, b\nc"\n2\t\n'),
+        ):
+            name = self.write("a.csv", content).name
+            self.assertEqual(self.convert(input=name, read={"separator": separator}), expected)
             self.assertEqual("skipping the title" in self.messages, "Reviews" in content)
+            if separator != ",":
+                self.assertIn("read.separator", self.error(input=name))
         self.assertEqual(self.convert(input=self.write("a.csv", ",a,a\n0,x,y\n").name), [{"Unnamed: 0": "0", "a": "x", "a.1": "y"}])
         self.assertEqual(self.convert(input=self.write("a.csv", "prompt\na | b\nc | d\n").name), [{"prompt": "a | b"}, {"prompt": "c | d"}])
         self.write("b.tsv", "1\ta, b\n0\tc, d\n")

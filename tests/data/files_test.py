@@ -29,15 +29,12 @@ class Files(unittest.TestCase):
         path.write_bytes(content)
         return str(path)
 
-    def test_a_table_in_many_encodings_and_dialects(self) -> None:
+    def test_a_table_in_many_dialects(self) -> None:
         excel = TABLE.replace("\n", "\r\n").replace("two lines", "two lines")
         ways = {
             "plain.csv": TABLE.encode(),
             "mark.csv": TABLE.encode("utf-8-sig"),
             "windows.csv": excel.replace("fourth\r\n", "fourth\n").encode("utf-8-sig"),
-            "wide.csv": TABLE.encode("utf-16"),
-            "wide_without_mark.csv": TABLE.encode("utf-16-le"),
-            "semicolons.csv": TABLE.replace("id,text", "id;text").replace(',"', ';"').encode(),
             "tabs.tsv": TABLE.replace("id,text", "id\ttext").replace(',"', '\t"').encode(),
             "title.csv": ("Quotes of 2024,\n,\n" + TABLE).encode(),
             "gaps.csv": TABLE.replace("\n1,", "\n,\n\n1,").encode(),
@@ -50,14 +47,25 @@ class Files(unittest.TestCase):
                 self.assertEqual(read.texts, TEXTS)
                 self.assertEqual(read.report["broken"], 0)
 
-    def test_lines_in_many_encodings(self) -> None:
+    def test_another_encoding_or_separator_must_be_named(self) -> None:
+        semicolons = TABLE.replace("id,text", "id;text").replace(',"', ';"')
+        for content, remedy, option in (
+            (TABLE.encode("utf-16"), "read.encoding", ("--encoding", "utf-16")),
+            (TABLE.encode("utf-16"), "read.encoding", ("--encoding", "utf-16le")),
+            (TABLE.encode("utf-16-le"), "read.encoding", ("--encoding", "utf-16le")),
+            (semicolons.encode(), "read.separator", ("--separator", ";")),
+        ):
+            with self.subTest(option):
+                path = self.write("table.csv", content)
+                self.assertIn(remedy, probe("records", path, status=1))
+                self.assertEqual(records(*option, path).texts, TEXTS)
+
+    def test_lines_with_a_byte_order_mark_and_crlf(self) -> None:
         lines = ["The first", "Third: grün", "", "the last"]
         for name, content in {
             "plain": "\n".join(lines).encode(),
             "mark": "\n".join(lines).encode("utf-8-sig"),
             "windows": "\r\n".join(lines).encode("utf-8-sig"),
-            "old": "\r".join(lines).encode(),
-            "wide": "\r\n".join(lines).encode("utf-16"),
         }.items():
             with self.subTest(name):
                 self.assertEqual(records(self.write(name, content)).texts, [line for line in lines if line])
@@ -81,6 +89,7 @@ class Files(unittest.TestCase):
             ("d.csv", b"PK\3\4 and more", "ZIP"),
             ("e.json", b'[{"text": "a"}]\n[{"text": "b"}]\n', "jq"),
             ("f.txt", "grün\nüber\n".encode("latin-1"), "windows-1252"),
+            ("h.txt", b"one\rtwo\r", "mac2unix"),
         ):
             with self.subTest(name):
                 self.assertIn(cause, probe("records", self.write(name, content), status=1))

@@ -43,7 +43,7 @@ class Formats(unittest.TestCase):
         }
         for layout, text in layouts.items():
             windows = text.replace("\n", "\r\n").encode("utf-8-sig")
-            paths = [self.write("a.json", text), self.write("part-0", windows), self.write("shard.gz", gzip.compress(text.encode("utf-16")))]
+            paths = [self.write("a.json", text), self.write("part-0", windows), self.write("shard.gz", gzip.compress(text.encode()))]
             with self.subTest(layout):
                 read = records(*paths)
                 self.assertEqual(read.texts, TEXTS * 3)
@@ -66,11 +66,16 @@ class Formats(unittest.TestCase):
                 self.assertEqual(records(self.write("notes", "\n".join(lines))).texts, lines)
         self.assertEqual(records("--as-text", self.write("raw", JSON_LINES)).texts, JSON_LINES.splitlines())
 
-    def test_other_fields_cannot_drop_a_record(self):
-        values = [float("nan"), float("inf"), float("-inf"), 2**127, -(2**200), "cut \ud83d", "\ude00\\ud83d", ["\ud83d\ud83d"]]
+    def test_nonfinite_numbers_cannot_drop_a_record(self):
+        values = [float("nan"), float("inf"), float("-inf"), [float("nan")]]
         text = "NaN 12345 \\ud83d \U0001f600"
         read = records(self.write("a.jsonl", "".join(json.dumps({"other": value, "text": text}) + "\n" for value in values)))
         self.assertEqual(read.texts, [text] * len(values))
+
+    def test_huge_integers_and_unpaired_surrogates_are_malformed(self):
+        lines = [json.dumps({"other": value, "text": "a"}) for value in (2**127, "cut \ud83d", 1, 2, 3)]
+        read = records(self.write("a.jsonl", "\n".join(lines)))
+        self.assertEqual((read.texts, read.report["broken"]), (["a"] * 3, 2))
 
     def test_invalid_json_is_still_malformed(self):
         lines = ['{"n": NaN "text": "a"}', '{"n": 007, "text": "a"}', '{"n": NaN1, "text": "a"}', '{"text": "a\\ud83d"}', '{"text": "b"}']

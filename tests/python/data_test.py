@@ -220,7 +220,7 @@ class Data(unittest.TestCase):
         self.assertEqual(done.stderr.count("leaves out the last row of an epoch"), 1, done.stderr)
 
     def test_files(self):
-        Path("in.csv").write_text("\ufeffid;name;score\r\n1;a;0.5\r\n2;;1\r\n")
+        Path("in.csv").write_text("\ufeffid,name,score\r\n1,a,0.5\r\n2,,1\r\n")
         rows = [{"id": 1, "name": "a", "score": 0.5}, {"id": 2, "name": "", "score": 1.0}]
         dataset = data.read_csv("in.csv")
         self.assertEqual(dataset.take_all(), rows)

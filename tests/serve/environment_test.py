@@ -45,7 +45,7 @@ class Environment(unittest.TestCase):
 
     def test_requirements_are_installed_once_for_each_content(self):
         directory, cache = serving.temporary_directory(), serving.temporary_directory()
-        (directory / "requirements.txt").write_text("# packages\r\nnumpy\r\n./answer-1-py3-none-any.whl\r\n", "utf-16")
+        (directory / "requirements.txt").write_text("# packages\r\nnumpy\r\n./answer-1-py3-none-any.whl\r\n", "utf-8-sig")
         settings = (f"env: {{XDG_CACHE_HOME: {cache}, PIP_NO_INDEX: 1}}", "replicas: 2")
         environments = []
         for version, value in enumerate((1, 1, 2)):

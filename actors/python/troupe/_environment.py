@@ -112,7 +112,11 @@ def _read_pip(pip: object) -> tuple[str, list[str]]:
         file = os.path.abspath(pip)
         if not os.path.isfile(file):
             raise ValueError(f"pip must be a list of requirements or an existing file, got {os.fspath(pip)!r}")
-        pip = Path(file).read_text(encoding="utf-8-sig").splitlines()
+        try:
+            pip = Path(file).read_text(encoding="utf-8-sig").splitlines()
+        except UnicodeDecodeError as error:
+            number = error.object[: error.start].count(b"\n") + 1
+            raise ValueError(f"{file}:{number}: expected UTF-8 text; save the file as UTF-8") from None
     if not isinstance(pip, list | tuple) or not all(isinstance(line, str) for line in pip):
         raise TypeError(f"pip must be a list of strings or the path of a requirements file, got {type(pip).__name__}")
     lines = (re.sub(r"(^|\s)#.*", "", line).strip() for line in pip)

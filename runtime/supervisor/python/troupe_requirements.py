@@ -6,7 +6,6 @@ the environment. With only the cache directory, it prints the environment that R
 
 from __future__ import annotations
 
-import codecs
 import contextlib
 import fcntl
 import hashlib
@@ -43,10 +42,14 @@ class InstallationFailed(Exception):
 
 
 def read_requirements(file: pathlib.Path) -> list[str]:
-    """Returns the lines without comments. PowerShell saves the output of `pip freeze` as UTF-16."""
-    data = file.read_bytes()
-    encoding = "utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig"
-    lines = (re.sub(r"(^|\s)#.*", "", line).strip() for line in data.decode(encoding, "replace").splitlines())
+    """Returns the lines without comments. Raises OSError, also if the file is not UTF-8."""
+    try:
+        text = file.read_text(encoding="utf-8-sig")
+    except UnicodeDecodeError as error:
+        number = error.object[: error.start].count(b"\n") + 1
+        problem = f"expected UTF-8 text, got the byte 0x{error.object[error.start]:02X}"
+        raise OSError(f"{file}:{number}: {problem}; save the file as UTF-8") from None
+    lines = (re.sub(r"(^|\s)#.*", "", line).strip() for line in text.splitlines())
     return [line for line in lines if line]
 
 

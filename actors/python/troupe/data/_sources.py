@@ -40,7 +40,7 @@ PARTITION_PATH = "path of the partition"
 
 
 def _encoding(name: str) -> str:
-    """Returns iconv's name for one of Python's encodings. The engine detects UTF-8 itself."""
+    """Returns iconv's name for one of Python's encodings. UTF-8 is the default of the engine."""
     name = codecs.lookup(name).name.replace("euc_", "euc-").replace("mac-roman", "macintosh")
     return "" if name.startswith("utf-8") else re.sub("-([lb]e)$", r"\1", name)
 
@@ -127,7 +127,8 @@ def _convert_cells(options: Any, inferred: Mapping[str, Any], kept: Sequence[str
 def read_csv(paths: Paths, *, read_options: Any = None, parse_options: Any = None, convert_options: Any = None, **options: Any) -> Dataset:
     """Reads CSV files.
 
-    Detects the encoding, the separator and the header, unless the options of pyarrow.csv name them. The first rows give the types."""
+    The files are UTF-8 with commas, or with tabs if they are named .tsv, unless the options of pyarrow.csv
+    name another encoding or delimiter. The first rows give the types."""
     settings: dict[str, Any] = {"separator": ord(parse_options.delimiter)} if parse_options else {}
     for given, default, applied in ((read_options, csv.ReadOptions(), ("column_names", "encoding")), (parse_options, csv.ParseOptions(), ("delimiter", "newlines_in_values"))):
         ignored = (*applied, "block_size", "use_threads")

@@ -103,7 +103,14 @@ class Model:
 
     def labels(self) -> dict[str, list[str]]:
         files = {port["name"]: self.directory / port["label_filename"] for port in self.config["output"] if port["label_filename"]}
-        return {name: file.read_text(encoding="utf-8-sig", errors="replace").splitlines() for name, file in files.items()}
+        labels = {}
+        for name, file in files.items():
+            try:
+                labels[name] = file.read_text(encoding="utf-8-sig").splitlines()
+            except UnicodeDecodeError as error:
+                line = error.object[: error.start].count(b"\n") + 1
+                raise ValueError(f"{file.name}:{line}: expected UTF-8 text; save the file as UTF-8") from None
+        return labels
 
     def describe(self) -> dict[str, Any]:
         ports = {
