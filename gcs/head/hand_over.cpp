@@ -24,8 +24,7 @@ kj::Promise<void> request_hand_over(HeadState& head, HandOver hand_over) {
   return request.send().ignoreResult().then(
       [finish] { return finish(nullptr); },
       [retry, finish](kj::Exception&& failure) -> kj::Promise<void> {
-        // The stored program of a detached actor may be too old to take a snapshot. Its journal has the
-        // state.
+        // The stored program of a detached actor may be too old to take a snapshot, but it has a journal.
         if (failure.getType() == kj::Exception::Type::UNIMPLEMENTED) return finish(nullptr);
         Error why = error_of(failure);
         if (connection_lost(failure) || why.kind == ErrorKind::actor_died) return retry();

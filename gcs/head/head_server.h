@@ -56,8 +56,7 @@ class HeadServer {
     // Tells this cluster's programs apart from others in a shared blob store. If it is empty, the cluster is
     // temporary, and keeps no programs for detached actors.
     std::string cluster_key = {};
-    // Reads the job table of release 0.2 from its actor's journal. Without it, that table is not
-    // migrated.
+    // Reads the job table of release 0.2 from its actor's journal. Without it, that table is not migrated.
     std::function<Result<std::vector<LegacyJob>>(const std::vector<Entry>&)> read_legacy_jobs = {};
     std::optional<Token> token = {};  // The cluster token. Without it, the head cannot have users.
     std::shared_ptr<const BackupSources> backup_sources = {};  // Without them, it makes no backups.

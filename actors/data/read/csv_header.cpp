@@ -94,8 +94,7 @@ void check_separator(std::string_view text, const Layout& layout) {
     if (table_shape(text, layout, other) <= table_shape(text, layout, layout.separator)) continue;
     throw_invalid(
         "is read with the separator {0}, but its rows seem to use {1}; set the separator with read.separator "
-        "in a "
-        "pipeline file, ReadOptions().separator() in C++, or the delimiter of parse_options in Python",
+        "in a pipeline file, ReadOptions().separator() in C++, or the delimiter of parse_options in Python",
         text::quote_json({&layout.separator, 1}), text::quote_json({&other, 1}));
   }
 }
