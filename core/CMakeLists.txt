@@ -4,7 +4,7 @@ file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cpp)
 troupe_library(troupe_core SOURCES ${sources}
   DEPENDS troupe_protocol Threads::Threads
   PRIVATE OpenSSL::SSL OpenSSL::Crypto spdlog::spdlog fmt::fmt ZLIB::ZLIB dl ${DW_LIBRARY})
-target_compile_features(troupe_core PUBLIC cxx_std_20)
+target_compile_features(troupe_core PUBLIC cxx_std_23)
 target_include_directories(troupe_core SYSTEM PUBLIC ${TROUPE_PUBLIC_INCLUDES}
                            $<BUILD_INTERFACE:${PFR_INCLUDE}>)  # installations have it among our own headers
 target_include_directories(troupe_core SYSTEM PRIVATE ${DLPACK_INCLUDE} ${NLOHMANN_INCLUDE})
