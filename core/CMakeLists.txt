@@ -3,11 +3,12 @@ troupe_schemas(troupe_protocol common.capnp call.capnp cluster.capnp blobs.capnp
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cpp)
 troupe_library(troupe_core SOURCES ${sources}
   DEPENDS troupe_protocol Threads::Threads
-  PRIVATE OpenSSL::SSL OpenSSL::Crypto spdlog::spdlog fmt::fmt ZLIB::ZLIB dl ${DW_LIBRARY})
+  PRIVATE OpenSSL::SSL OpenSSL::Crypto spdlog::spdlog fmt::fmt ZLIB::ZLIB dl ${DW_LIBRARY} ${PUGIXML_LIBRARY}
+          ${UTF8PROC_LIBRARY})
 target_compile_features(troupe_core PUBLIC cxx_std_23)
 target_include_directories(troupe_core SYSTEM PUBLIC ${TROUPE_PUBLIC_INCLUDES}
                            $<BUILD_INTERFACE:${PFR_INCLUDE}>)  # installations have it among our own headers
-target_include_directories(troupe_core SYSTEM PRIVATE ${DLPACK_INCLUDE} ${NLOHMANN_INCLUDE})
+target_include_directories(troupe_core SYSTEM PRIVATE ${DLPACK_INCLUDE} ${NLOHMANN_INCLUDE} ${PUGIXML_INCLUDE} ${UTF8PROC_INCLUDE})
 target_compile_definitions(troupe_core PUBLIC ${TROUPE_ASIO_DEFINITIONS})
 set_source_files_properties(base/version.cpp PROPERTIES COMPILE_DEFINITIONS TROUPE_VERSION="${troupe_VERSION}"
                             SKIP_PRECOMPILE_HEADERS ON)
