@@ -40,14 +40,14 @@ Head head_of(const std::string& kind) {
 
 // A writer may rename a shorter file over its own, and then releases the lock of the old one.
 bool was_replaced(int fd, const std::string& path) {
-  struct stat opened {};
-  struct stat named {};
+  struct stat opened{};
+  struct stat named{};
   return ::fstat(fd, &opened) == 0 && ::stat(path.c_str(), &named) == 0 && opened.st_ino != named.st_ino;
 }
 
 // Returns the bytes after the offset `from`.
 Bytes read_rest(int fd, std::uint64_t from, const std::string& path) {
-  struct stat file {};
+  struct stat file{};
   if (::fstat(fd, &file) != 0) fail("cannot read", path);
   Bytes out(
       static_cast<std::size_t>(std::max<std::int64_t>(file.st_size - static_cast<std::int64_t>(from), 0)));

@@ -65,7 +65,7 @@ void read_array(const Section& file, const char* key, JobRequest& to) {
   to.array = fmt::to_string(fmt::join(file.texts(key), ","));
 }
 
-template <std::string JobRequest::*Path>
+template <std::string JobRequest::* Path>
 void read_path_on_node(const Section& file, const char* key, JobRequest& to) {
   to.*Path = file.path(key);
 }

@@ -20,8 +20,7 @@ namespace {
 bool mentions(const std::string& script, const std::string& part) {
   return std::ranges::any_of(text::split(script, '\n'), [&](const std::string& line) {
     std::string code = " " + line + " ";
-    std::ranges::replace_if(
-        code, [](char c) { return c == '\t' || c == '(' || c == '`'; }, ' ');
+    std::ranges::replace_if(code, [](char c) { return c == '\t' || c == '(' || c == '`'; }, ' ');
     return !text::trim(line).starts_with('#') && code.find(part) != std::string::npos;
   });
 }
@@ -37,7 +36,7 @@ bool may_call_slurm(const std::string& script) {
 
 // The options of the request override the directives.
 void merge_directives(const JobRequest& directives, JobRequest& request) {
-  auto take = [&](auto JobRequest::*field) {
+  auto take = [&](auto JobRequest::* field) {
     if (request.*field == JobRequest().*field) request.*field = directives.*field;
   };
   take(&JobRequest::name);

@@ -25,8 +25,7 @@ double divide_up(double amount, double parts) { return std::ceil(amount / parts)
 bool names_label(const std::string& feature, const std::string& label) {
   auto words = [](const std::string& text) {
     std::string out = "-" + text::lowercase(text) + "-";
-    std::ranges::replace_if(
-        out, [](unsigned char c) { return std::isalnum(c) == 0; }, '-');
+    std::ranges::replace_if(out, [](unsigned char c) { return std::isalnum(c) == 0; }, '-');
     return out;
   };
   std::string value = label.substr(label.find('=') + 1);

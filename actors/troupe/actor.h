@@ -134,7 +134,7 @@ struct NotDescribed {};
 
 // Picks one of several overloads: overload<int(int)>(&Counter::add), overload<int() const>(&Counter::value).
 template <class Signature, class T>
-constexpr auto overload(Signature T::*method) {
+constexpr auto overload(Signature T::* method) {
   return method;
 }
 

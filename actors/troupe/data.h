@@ -331,8 +331,8 @@ inline Texts read(std::vector<std::string> paths, const ReadOptions& options = {
   return {std::move(paths), options};
 }
 template <class Path>
-requires std::is_convertible_v<Path, std::string> Texts read(const Path& path,
-                                                             const ReadOptions& options = {}) {
+  requires std::is_convertible_v<Path, std::string>
+Texts read(const Path& path, const ReadOptions& options = {}) {
   return {std::vector<std::string>{path}, options};
 }
 

@@ -151,7 +151,8 @@ auto submit(const FunctionOptions& options, A&&... arguments) {
 }
 
 template <auto F, class... A>
-requires(!detail::begins_with_options<A...>) auto submit(A&&... arguments) {
+  requires(!detail::begins_with_options<A...>)
+auto submit(A&&... arguments) {
   static const FunctionOptions usual;
   return submit<F>(usual, std::forward<A>(arguments)...);
 }
@@ -176,7 +177,8 @@ auto results_of(const FunctionOptions& options, Range&& inputs, A&&... options_a
   return detail::map_over(std::forward<Range>(inputs), call, std::forward<A>(options_and_fixed)...);
 }
 template <auto F, class Range, class... A>
-requires(!detail::begins_with_options<Range>) auto results_of(Range&& inputs, A&&... options_and_fixed) {
+  requires(!detail::begins_with_options<Range>)
+auto results_of(Range&& inputs, A&&... options_and_fixed) {
   return results_of<F>(FunctionOptions(), std::forward<Range>(inputs), std::forward<A>(options_and_fixed)...);
 }
 // These two also accept {} as the order.
@@ -185,7 +187,8 @@ auto results_of(const FunctionOptions& options, Range&& inputs, ResultOrder orde
   return results_of<F>(options, std::forward<Range>(inputs), MapOptions().order(order));
 }
 template <auto F, class Range>
-requires(!detail::begins_with_options<Range>) auto results_of(Range&& inputs, ResultOrder order) {
+  requires(!detail::begins_with_options<Range>)
+auto results_of(Range&& inputs, ResultOrder order) {
   return results_of<F>(std::forward<Range>(inputs), MapOptions().order(order));
 }
 

@@ -156,7 +156,8 @@ class Handle {
   explicit Handle(std::shared_ptr<detail::ActorRef> actor) : actor_(std::move(actor)) {}
   // Of an actor of a class derived from T, whose description lists the methods that T's does.
   template <class D>
-  requires detail::BaseOf<T, D> Handle(const Handle<D>& other) : actor_(other.actor_) {
+    requires detail::BaseOf<T, D>
+  Handle(const Handle<D>& other) : actor_(other.actor_) {
     static_assert(detail::answers_all<D>(typename detail::DescriptionOf<T>::Listed{}),
                   "list all methods of the base class in the description of the derived one too");
     static_cast<void>(&detail::Named<T>::entry);
@@ -179,17 +180,19 @@ class Handle {
   }
   // The same with arguments in braces: call<&Table::fill>({1, 2, 3}).
   template <auto M>
-  requires(detail::arity<M> == 1) detail::CallResult<M> call(detail::Braced<detail::Nth<M, 0>> a)
-  const { return call_with<M>(detail::NoOptions(), std::move(a.value)); }
+    requires(detail::arity<M> == 1)
+  detail::CallResult<M> call(detail::Braced<detail::Nth<M, 0>> a) const {
+    return call_with<M>(detail::NoOptions(), std::move(a.value));
+  }
   template <auto M>
-  requires(detail::arity<M> == 2) detail::CallResult<M> call(detail::Braced<detail::Nth<M, 0>> a,
-                                                             detail::Braced<detail::Nth<M, 1>> b)
-  const { return call_with<M>(detail::NoOptions(), std::move(a.value), std::move(b.value)); }
+    requires(detail::arity<M> == 2)
+  detail::CallResult<M> call(detail::Braced<detail::Nth<M, 0>> a, detail::Braced<detail::Nth<M, 1>> b) const {
+    return call_with<M>(detail::NoOptions(), std::move(a.value), std::move(b.value));
+  }
   template <auto M>
-  requires(detail::arity<M> == 3) detail::CallResult<M> call(detail::Braced<detail::Nth<M, 0>> a,
-                                                             detail::Braced<detail::Nth<M, 1>> b,
-                                                             detail::Braced<detail::Nth<M, 2>> c)
-  const {
+    requires(detail::arity<M> == 3)
+  detail::CallResult<M> call(detail::Braced<detail::Nth<M, 0>> a, detail::Braced<detail::Nth<M, 1>> b,
+                             detail::Braced<detail::Nth<M, 2>> c) const {
     return call_with<M>(detail::NoOptions(), std::move(a.value), std::move(b.value), std::move(c.value));
   }
   // One way: no result, no retries. One that may be lost is a failure of this actor or program (on_failure).

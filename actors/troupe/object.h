@@ -80,7 +80,7 @@ struct ObjectFormat {
 };
 
 template <class U>
-requires lies_flat<U>
+  requires lies_flat<U>
 struct ObjectFormat<std::vector<U>> {
   using View = std::span<const U>;
   static ObjectSpace write(std::span<const U> value, std::uint64_t& size,
@@ -116,9 +116,7 @@ ObjectBytes open_object_now(const Ref<ObjectHandle>& object, std::chrono::millis
 [[noreturn]] void no_object();
 
 template <class View>
-concept Iterable = requires(const View& view) {
-  view.begin() != view.end();
-};
+concept Iterable = requires(const View& view) { view.begin() != view.end(); };
 
 }  // namespace detail
 
@@ -138,7 +136,9 @@ class Object {
   // Of a temporary decoded container a value that outlives it, so that a loop over *ref.get() reads no freed
   // memory. Of numbers or a text a bare view: loop over ref.get() itself, which keeps shared memory in its
   // place.
-  View operator*() && requires detail::Iterable<View> && std::is_move_constructible_v<View> {
+  View operator*() &&
+    requires detail::Iterable<View> && std::is_move_constructible_v<View>
+  {
     if constexpr (std::is_same_v<View, T>) {
       auto own = view_.use_count() == 1 ? std::move(view_) : detail::ObjectFormat<T>::open(bytes_);
       return std::move(const_cast<T&>(*own));
@@ -146,8 +146,16 @@ class Object {
       return *view_;
     }
   }
-  auto begin() const requires detail::Iterable<View> { return view_->begin(); }
-  auto end() const requires detail::Iterable<View> { return view_->end(); }
+  auto begin() const
+    requires detail::Iterable<View>
+  {
+    return view_->begin();
+  }
+  auto end() const
+    requires detail::Iterable<View>
+  {
+    return view_->end();
+  }
   const View* operator->() const { return view_.get(); }
   explicit operator bool() const { return view_ != nullptr; }
   // Keeps the memory readable.

@@ -252,8 +252,8 @@ inline Records read_records(std::vector<std::string> paths, const ReadOptions& o
   return {std::move(paths), options};
 }
 template <class Path>
-requires std::is_convertible_v<Path, std::string> Records read_records(const Path& path,
-                                                                       const ReadOptions& options = {}) {
+  requires std::is_convertible_v<Path, std::string>
+Records read_records(const Path& path, const ReadOptions& options = {}) {
   return {std::vector<std::string>{path}, options};
 }
 

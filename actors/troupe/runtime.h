@@ -246,7 +246,8 @@ inline constexpr bool begins_with_actor_options<First, A...> =
 
 // Spawns an actor with the default options.
 template <class T, class... A>
-requires(!detail::begins_with_actor_options<A...>) Handle<T> spawn(A&&... arguments) {
+  requires(!detail::begins_with_actor_options<A...>)
+Handle<T> spawn(A&&... arguments) {
   return spawn<T>(ActorOptions(), std::forward<A>(arguments)...);
 }
 

@@ -43,7 +43,8 @@ class [[nodiscard]] Generator {
       return {};
     }
     template <class Derived>
-    requires(detail::slices<T, std::remove_cvref_t<Derived>>()) Yield yield_value(Derived&&) {
+      requires(detail::slices<T, std::remove_cvref_t<Derived>>())
+    Yield yield_value(Derived&&) {
       cannot_send::sliced<std::remove_cvref_t<Derived>, T>();
       return {};
     }

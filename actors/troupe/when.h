@@ -68,7 +68,7 @@ struct AllOf {
 
 // Partial, so that only who uses it compiles it.
 template <class R>
-requires std::is_void_v<R>
+  requires std::is_void_v<R>
 struct AllOf<R> {
   AllOf(std::size_t n, Lane& lane) : target(combined<R>(lane, n)), left(n) {}
   Ref<CombinedState<R>> target;
@@ -96,11 +96,14 @@ constexpr bool copies_futures() {
 // These overloads are never selected. Their constraints explain a missing std::move() before the standard
 // library fails to copy the futures.
 template <class... A>
-requires(detail::copies_futures<A>() || ...) void when_all(A&&...) = delete;
+  requires(detail::copies_futures<A>() || ...)
+void when_all(A&&...) = delete;
 template <class A>
-requires(detail::copies_futures<A>()) void when_any(A&&) = delete;
+  requires(detail::copies_futures<A>())
+void when_any(A&&) = delete;
 template <class A>
-requires(detail::copies_futures<A>()) void first_success(A&&) = delete;
+  requires(detail::copies_futures<A>())
+void first_success(A&&) = delete;
 
 // All values, in the order of the futures; Future<void> when R is void.
 template <class R>
@@ -141,7 +144,8 @@ auto when_all(std::vector<Future<R>> futures) {
 
 // Futures of different types; void ones yield detail::Unit.
 template <class... R>
-requires(sizeof...(R) > 0) Future<std::tuple<detail::Stored<R>...>> when_all(Future<R>... futures) {
+  requires(sizeof...(R) > 0)
+Future<std::tuple<detail::Stored<R>...>> when_all(Future<R>... futures) {
   using Tuple = std::tuple<detail::Stored<R>...>;
   struct All {
     explicit All(Lane& lane) : target(detail::combined<Tuple>(lane, sizeof...(R))) {}
@@ -173,8 +177,7 @@ requires(sizeof...(R) > 0) Future<std::tuple<detail::Stored<R>...>> when_all(Fut
   };
   [&]<std::size_t... I>(std::index_sequence<I...>) {
     (attach(std::integral_constant<std::size_t, I>{}, futures), ...);
-  }
-  (std::index_sequence_for<R...>{});
+  }(std::index_sequence_for<R...>{});
   return detail::future_of(std::move(target));
 }
 

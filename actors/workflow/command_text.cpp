@@ -149,8 +149,7 @@ void add_with_inner_words(const Word& word, int depth, std::vector<Word>& words)
   if (std::size_t equals = word.text.find('='); equals != std::string::npos)
     words.push_back({word.text.substr(equals + 1), Role::argument, word.is_quoted});
   std::string pieces = word.text;
-  std::ranges::replace_if(
-      pieces, [](char letter) { return is_among(letter, "=,:@[]"); }, '\0');
+  std::ranges::replace_if(pieces, [](char letter) { return is_among(letter, "=,:@[]"); }, '\0');
   if (pieces == word.text) return;
   for (std::string& piece : text::split(pieces, '\0')) {
     if (!piece.empty() && piece.find_first_of("*?") == std::string::npos)

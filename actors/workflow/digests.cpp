@@ -78,7 +78,7 @@ std::string digest_of_text(std::string_view text) {
 }
 
 std::int64_t modification_time(const std::string& path) {
-  struct stat status {};
+  struct stat status{};
   return ::stat(path.c_str(), &status) == 0 ? nanoseconds_of(status.st_mtim) : 0;
 }
 
@@ -160,7 +160,7 @@ void Digests::add_entries(const std::string& path, bool is_input, Snapshot& snap
 
 // The system ends a cycle of links with an error.
 Snapshot Digests::examine(const std::string& path, bool is_input, bool follows_link) {
-  struct stat status {};
+  struct stat status{};
   int result = ::lstat(path.c_str(), &status);
   Stamp stamp = stamp_of(status);
   if (result == 0 && S_ISLNK(status.st_mode) && follows_link) {

@@ -32,7 +32,7 @@ std::vector<std::string> list_directory(const std::string& path, int& error) {
 
 FileKind FileView::kind_of(const std::string& path) {
   auto [entry, is_new] = kinds_.try_emplace(path, FileKind::missing);
-  struct stat status {};
+  struct stat status{};
   if (!is_new || ::stat(path.c_str(), &status) != 0) return entry->second;
   if (S_ISREG(status.st_mode))
     return entry->second = (status.st_mode & S_IXUSR) != 0 ? FileKind::executable : FileKind::file;

@@ -62,7 +62,7 @@ void claim_output(History& history, const std::string& output, const Writer& wri
 // A journal that was written all at once is a copy, whose time says nothing about the files beside it.
 std::int64_t time_of_journal(const std::string& path) {
   std::int64_t modified = modification_time(path);
-  struct statx status {};
+  struct statx status{};
   if (::statx(AT_FDCWD, path.c_str(), 0, STATX_BTIME, &status) != 0 || (status.stx_mask & STATX_BTIME) == 0)
     return modified;
   std::int64_t age = modified - (status.stx_btime.tv_sec * 1'000'000'000 + status.stx_btime.tv_nsec);

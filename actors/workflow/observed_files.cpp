@@ -37,7 +37,7 @@ std::optional<std::string> path_in(const std::string& part) {
 
 // A restored output has moved here, which only its change time shows.
 std::int64_t arrival_time(const std::string& path, bool is_output) {
-  struct statx status {};
+  struct statx status{};
   ::statx(AT_FDCWD, path.c_str(), AT_SYMLINK_NOFOLLOW, STATX_BTIME | STATX_CTIME, &status);
   const auto& time = is_output ? status.stx_ctime : status.stx_btime;
   return time.tv_sec * 1'000'000'000 + time.tv_nsec;
@@ -91,7 +91,7 @@ class ObservedFiles::Reviewer {
     found_.stale_reason = input_part(text::one_line(name, 2000)) + " changed while the step was running";
     found_.changed_file = is_output ? "" : name;
   }
-  bool has_ancestor(const std::string& real, bool Access::*property) const {
+  bool has_ancestor(const std::string& real, bool Access::* property) const {
     auto parent = accesses_.files().find(parent_of(real));
     return parent != accesses_.files().end() && parent->second.*property;
   }
@@ -137,7 +137,7 @@ class ObservedFiles::Reviewer {
 
   void add(const std::string& real, const std::string& path, const Access& access) {
     // A job may have read a million files, so each gets a single system call.
-    struct stat status {};
+    struct stat status{};
     bool exists = ::lstat(path.c_str(), &status) == 0;
     std::string alias = S_ISLNK(status.st_mode) ? owner_.output_alias(path) : alias_of_entry(path);
     if (S_ISLNK(status.st_mode)) exists = ::stat(path.c_str(), &status) == 0;
@@ -420,7 +420,7 @@ std::string ObservedFiles::present_digest(std::size_t step, const std::string& p
   }
   if (int ignored = 0; part.starts_with(kListingPart))
     return fmt::format("{}", fmt::join(list_directory(path, ignored), "/"));
-  struct stat status {};
+  struct stat status{};
   return ::stat(path.c_str(), &status) == 0 ? digest_of(path, status, !recorded.starts_with(kVersionDigest))
                                             : "";
 }

@@ -23,7 +23,7 @@ constexpr std::int64_t kRenewAfterSeconds = kCertificateLifetimeSeconds / 3;
 std::string version_of_files(const CertificateFiles& files) {
   std::string version;
   for (const std::string* path : {&files.certificate, &files.key, &files.authority}) {
-    struct stat info {};
+    struct stat info{};
     if (!path->empty()) ::stat(path->c_str(), &info);
     version += fmt::format("{} {} {} {}.{};", *path, info.st_ino, info.st_size, info.st_ctim.tv_sec,
                            info.st_ctim.tv_nsec);

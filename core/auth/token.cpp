@@ -112,7 +112,7 @@ Result<Token> load_token(const std::string& path) {
                  fmt::format("token file {} not found; copy it from the head's machine", path));
   }
   if (!fd) return system_error(errno, "opening the token file " + path);
-  struct stat status {};
+  struct stat status{};
   if (::fstat(fd.get(), &status) != 0) return system_error(errno, "the token file " + path);
   if (!S_ISREG(status.st_mode)) return bad_file(path, "is not a regular file; remove it");
   if (status.st_uid != ::geteuid() && status.st_uid != 0) {

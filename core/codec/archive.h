@@ -111,8 +111,8 @@ void expect_stack();
 
 // cereal calls it before each value. An archive lies on the stack, so its distance tells how deep this is.
 template <class Archive, class T>
-requires is_our_archive<Archive> &&
-    (!std::is_arithmetic_v<T>)void prologue(Archive& archive, [[maybe_unused]] const T& value) {
+  requires is_our_archive<Archive> && (!std::is_arithmetic_v<T>)
+void prologue(Archive& archive, [[maybe_unused]] const T& value) {
   if constexpr (codec_internal::accepts<T, Archive>() && std::is_class_v<T>) {
     constexpr std::uintptr_t kHarmless = 4096;
     auto here = reinterpret_cast<std::uintptr_t>(__builtin_frame_address(0));
@@ -295,7 +295,7 @@ namespace cereal {
 extern template detail::PolymorphicCasters& detail::StaticObject<detail::PolymorphicCasters>::instance;
 
 template <class T>
-requires std::is_arithmetic_v<T>
+  requires std::is_arithmetic_v<T>
 void CEREAL_SAVE_FUNCTION_NAME(troupe::OutArchive& archive, const T& value) {
   if constexpr (std::is_same_v<T, long double>)
     troupe::codec_internal::write_long_double(archive.writer(), value);
@@ -304,8 +304,10 @@ void CEREAL_SAVE_FUNCTION_NAME(troupe::OutArchive& archive, const T& value) {
 }
 
 template <class T>
-requires std::is_arithmetic_v<T>
-void CEREAL_LOAD_FUNCTION_NAME(troupe::InArchive& archive, T& value) { archive.number(value); }
+  requires std::is_arithmetic_v<T>
+void CEREAL_LOAD_FUNCTION_NAME(troupe::InArchive& archive, T& value) {
+  archive.number(value);
+}
 
 template <class T>
 void CEREAL_SERIALIZE_FUNCTION_NAME(troupe::OutArchive& archive, NameValuePair<T>& pair) {
@@ -372,8 +374,8 @@ template <class T>
 void CEREAL_LOAD_FUNCTION_NAME(troupe::InArchive&, std::array<T, 0>&) {}
 
 template <class Archive, class T>
-requires troupe::PlainAggregate<Archive, T> troupe::codec_internal::FieldByField
-CEREAL_SERIALIZE_FUNCTION_NAME(Archive& archive, T& value) {
+  requires troupe::PlainAggregate<Archive, T>
+troupe::codec_internal::FieldByField CEREAL_SERIALIZE_FUNCTION_NAME(Archive& archive, T& value) {
   namespace codec = troupe::codec_internal;
   using Plain = std::remove_cv_t<T>;
   if constexpr (codec::accepts<Plain, Archive>()) {

@@ -77,13 +77,13 @@ struct Unreferable {};
 template <class... Field>
 void refer_to(Field&...);
 
-#define TROUPE_BIND(count, ...)                  \
-  if constexpr (Fields == (count)) {             \
-    auto& [__VA_ARGS__] = value;                 \
+#define TROUPE_BIND(count, ...)                        \
+  if constexpr (Fields == (count)) {                   \
+    auto& [__VA_ARGS__] = value;                       \
     if constexpr (requires { refer_to(__VA_ARGS__); }) \
-      return f(__VA_ARGS__);                     \
-    else                                         \
-      return Unreferable();                      \
+      return f(__VA_ARGS__);                           \
+    else                                               \
+      return Unreferable();                            \
   }
 
 template <std::size_t Fields, class T, class F>
@@ -105,7 +105,8 @@ constexpr auto apply_by_binding(T& value, F&& f) {
 #undef TROUPE_BIND
 
 template <class T>
-inline constexpr std::size_t kFields = count_fields<T>(std::make_index_sequence<boost::pfr::tuple_size_v<T>>());
+inline constexpr std::size_t kFields =
+    count_fields<T>(std::make_index_sequence<boost::pfr::tuple_size_v<T>>());
 
 template <class T, class Initializer, std::size_t... I>
 constexpr bool takes(std::index_sequence<I...>) {
@@ -131,7 +132,9 @@ constexpr auto apply_to_fields(T& value, F&& f) {
   if constexpr (kFields<Plain> <= kMaxBound) {
     return apply_by_binding<kFields<Plain>>(value, f);
   } else {
-    return [&]<std::size_t... I>(std::index_sequence<I...>) { return f(boost::pfr::get<I>(value)...); }(std::make_index_sequence<kFields<Plain>>());
+    return [&]<std::size_t... I>(std::index_sequence<I...>) {
+      return f(boost::pfr::get<I>(value)...);
+    }(std::make_index_sequence<kFields<Plain>>());
   }
 }
 

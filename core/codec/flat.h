@@ -16,14 +16,13 @@ struct BytesOf {
 
 // A constant expression cannot bit_cast to a type that contains a pointer, a reference or a union.
 template <class T>
-concept ConstantFromBytes = requires {
-  typename std::bool_constant<(static_cast<void>(__builtin_bit_cast(T, BytesOf<T>{})), true)>;
-};
+concept ConstantFromBytes =
+    requires { typename std::bool_constant<(static_cast<void>(__builtin_bit_cast(T, BytesOf<T>{})), true)>; };
 
 // A class without a constexpr constructor cannot be examined in that way, so its alignment must tell.
 template <class T>
-concept ProvablyWithoutAddresses = ConstantFromBytes<T> ||
-    (!__is_literal_type(T) && alignof(T) < alignof(void*));
+concept ProvablyWithoutAddresses =
+    ConstantFromBytes<T> || (!__is_literal_type(T) && alignof(T) < alignof(void*));
 
 template <class T>
 constexpr bool is_flat();

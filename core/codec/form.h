@@ -110,14 +110,12 @@ struct Standard<std::unordered_multimap<K, V, Rest...>> : Keyed<Keys::equal_allo
 template <class T, class Container>
 struct Standard<std::stack<T, Container>> : Composed<Form::tuple, Container> {};
 template <template <class, class> class Q, class T, class Container>
-requires rare_types::Queue<Q<T, Container>>
-struct Standard<Q<T, Container>> : Composed<Form::tuple, Container> {
-};
+  requires rare_types::Queue<Q<T, Container>>
+struct Standard<Q<T, Container>> : Composed<Form::tuple, Container> {};
 template <template <class, class, class> class Q, class T, class Container, class Compare>
-requires rare_types::Queue<Q<T, Container, Compare>> &&
-    std::is_same_v<typename Q<T, Container, Compare>::value_compare, Compare>
-struct Standard<Q<T, Container, Compare>> : Composed<Form::tuple, Compare, Container> {
-};
+  requires rare_types::Queue<Q<T, Container, Compare>> &&
+           std::is_same_v<typename Q<T, Container, Compare>::value_compare, Compare>
+struct Standard<Q<T, Container, Compare>> : Composed<Form::tuple, Compare, Container> {};
 template <class A, class B>
 struct Standard<std::pair<A, B>> : Composed<Form::tuple, A, B> {};
 template <class... T>
@@ -142,9 +140,7 @@ template <class Clock, class Duration>
 struct Standard<std::chrono::time_point<Clock, Duration>> : Composed<Form::tuple, Duration> {};
 
 template <class T>
-concept IsStandard = requires {
-  Standard<T>::kForm;
-};
+concept IsStandard = requires { Standard<T>::kForm; };
 
 template <class T>
 inline constexpr bool is_weak_pointer = false;
@@ -161,9 +157,10 @@ constexpr bool has_anonymous_union() {
 // Initializes any field. Older compilers cannot initialize an anonymous union from a reference.
 struct AnyOrUnion {
   template <class T>
-  requires(!std::is_union_v<T>) operator T&() const noexcept;
+    requires(!std::is_union_v<T>)
+  operator T&() const noexcept;
   template <class T>
-  requires std::is_union_v<T>
+    requires std::is_union_v<T>
   operator T() const noexcept;
 };
 

@@ -145,8 +145,7 @@ void add_large_enumerators([[maybe_unused]] Type& to) {
         to, std::make_integer_sequence<int, (1 << kRangeBits) - kHighestEnumerator - 1>());
     [&]<int... Bit>(std::integer_sequence<int, Bit...>) {
       (add_enumerators_of<E, (1 << (kRangeBits + Bit))>(to, std::make_integer_sequence<int, 1>()), ...);
-    }
-    (std::make_integer_sequence<int, (kDigits < 31 ? kDigits : 31) - kRangeBits>());
+    }(std::make_integer_sequence<int, (kDigits < 31 ? kDigits : 31) - kRangeBits>());
   }
 }
 

@@ -28,41 +28,27 @@ constexpr bool is_std(std::string_view name) {
 
 // A member is tested first, because that rejects most types faster.
 template <class T>
-concept Complex = requires(const T& value) {
-  value.imag();
-}
-&&is_std<T>("::complex");
+concept Complex = requires(const T& value) { value.imag(); } && is_std<T>("::complex");
 template <class T>
-concept Bitset = requires(const T& value) {
-  value.none();
-}
-&&is_std<T>("::bitset");
+concept Bitset = requires(const T& value) { value.none(); } && is_std<T>("::bitset");
 template <class T>
-concept List = requires(T& value) {
-  value.reverse();
-}
-&&(is_std<T>("::list") || is_std<T>("::forward_list"));
+concept List =
+    requires(T& value) { value.reverse(); } && (is_std<T>("::list") || is_std<T>("::forward_list"));
 template <class T>
-concept Queue = requires {
-  typename T::container_type;
-}
-&&(is_std<T>("::queue") || is_std<T>("::priority_queue"));
+concept Queue =
+    requires { typename T::container_type; } && (is_std<T>("::queue") || is_std<T>("::priority_queue"));
 template <class T>
 concept Any = Complex<T> || Bitset<T> || List<T> || Queue<T>;
 
 // cereal has no functions for a path, so programs may have their own.
 template <class T>
-concept Path = requires(const T& value) {
-  value.native();
-}
-&&is_std<T>("::path") && !brings_serialization<T>;
+concept Path =
+    requires(const T& value) { value.native(); } && is_std<T>("::path") && !brings_serialization<T>;
 
 // Nor has it any for the engines of <random>, whose text form the standard specifies.
 template <class T>
-concept RandomEngine = requires(T& value) {
-  value.discard(1);
-}
-&&is_std<T>("_engine") && !brings_serialization<T>;
+concept RandomEngine =
+    requires(T& value) { value.discard(1); } && is_std<T>("_engine") && !brings_serialization<T>;
 
 // A program may define its own serialization.
 template <class T, class Archive>
@@ -85,7 +71,7 @@ inline constexpr std::uint8_t kPackedBits = 3;  // cereal's tag for 8 bits per b
 namespace cereal {
 
 template <std::same_as<troupe::OutArchive> Archive, troupe::rare_types::Any T>
-requires troupe::rare_types::LeftToUs<T, Archive>
+  requires troupe::rare_types::LeftToUs<T, Archive>
 void CEREAL_SAVE_FUNCTION_NAME(Archive& archive, const T& value) {
   if constexpr (troupe::rare_types::Complex<T>) {
     archive(value.real(), value.imag());
@@ -105,7 +91,7 @@ void CEREAL_SAVE_FUNCTION_NAME(Archive& archive, const T& value) {
 }
 
 template <std::same_as<troupe::InArchive> Archive, troupe::rare_types::Any T>
-requires troupe::rare_types::LeftToUs<T, Archive>
+  requires troupe::rare_types::LeftToUs<T, Archive>
 void CEREAL_LOAD_FUNCTION_NAME(Archive& archive, T& value) {
   if constexpr (troupe::rare_types::Complex<T>) {
     typename T::value_type real{}, imag{};

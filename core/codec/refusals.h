@@ -168,14 +168,14 @@ constexpr bool refuse_class() {
 }
 
 template <class T, class Archive>
-concept SerializableWith = (std::is_same_v<Archive, OutArchive> && Serializable<T>) ||
-                           (std::is_same_v<Archive, InArchive> &&
-                            traits::is_input_serializable<T, Archive>::value);
+concept SerializableWith =
+    (std::is_same_v<Archive, OutArchive> && Serializable<T>) ||
+    (std::is_same_v<Archive, InArchive> && traits::is_input_serializable<T, Archive>::value);
 
 // cereal's wrappers, whose contents the archive meets next.
 template <class T>
 concept Wrapper = std::is_base_of_v<cereal::detail::NameValuePairCore, T> ||
-    std::is_base_of_v<cereal::detail::DeferredDataCore, T>;
+                  std::is_base_of_v<cereal::detail::DeferredDataCore, T>;
 
 // Returns true, or causes a compile error. It decides about T itself, whose parts get their own turn.
 template <class T, class Archive>

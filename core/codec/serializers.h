@@ -29,16 +29,17 @@ using fields_internal::TypeList;
 namespace traits = cereal::traits;
 
 template <class T, class Archive = OutArchive>
-concept HasMemberSerializer = traits::has_member_serialize<T, Archive>::value ||
-    traits::has_member_save<T, Archive>::value || traits::has_member_save_minimal<T, Archive>::value ||
+concept HasMemberSerializer =
+    traits::has_member_serialize<T, Archive>::value || traits::has_member_save<T, Archive>::value ||
+    traits::has_member_save_minimal<T, Archive>::value ||
     traits::has_member_versioned_serialize<T, Archive>::value ||
     traits::has_member_versioned_save<T, Archive>::value ||
     traits::has_member_versioned_save_minimal<T, Archive>::value;
 
 template <class T, class Archive>
 concept HasVersionedFreeSerializer = traits::has_non_member_versioned_serialize<T, Archive>::value ||
-    traits::has_non_member_versioned_save<T, Archive>::value ||
-    traits::has_non_member_versioned_save_minimal<T, Archive>::value;
+                                     traits::has_non_member_versioned_save<T, Archive>::value ||
+                                     traits::has_non_member_versioned_save_minimal<T, Archive>::value;
 
 template <class T, class Archive>
 concept HasFreeSerializer =
@@ -46,7 +47,8 @@ concept HasFreeSerializer =
     traits::has_non_member_save_minimal<T, Archive>::value || HasVersionedFreeSerializer<T, Archive>;
 
 template <class T, class Archive = OutArchive>
-concept IsVersioned = traits::has_member_versioned_serialize<T, Archive>::value ||
+concept IsVersioned =
+    traits::has_member_versioned_serialize<T, Archive>::value ||
     traits::has_member_versioned_save<T, Archive>::value ||
     traits::has_member_versioned_save_minimal<T, Archive>::value || HasVersionedFreeSerializer<T, Archive>;
 
@@ -111,11 +113,9 @@ concept Lost = !std::is_same_v<R, Won>;
 template <class T, class A, class... V>
 concept OneLoses = requires(A& a, T& value, V... v) {
   { CEREAL_SERIALIZE_FUNCTION_NAME(a, value, v...) } -> Lost;
-}
-|| requires(A& a, const T& value, V... v) {
+} || requires(A& a, const T& value, V... v) {
   { CEREAL_SAVE_FUNCTION_NAME(a, value, v...) } -> Lost;
-}
-|| requires(const A& a, const T& value, V... v) {
+} || requires(const A& a, const T& value, V... v) {
   { CEREAL_SAVE_MINIMAL_FUNCTION_NAME(a, value, v...) } -> Lost;
 };
 
@@ -134,13 +134,12 @@ concept HasDedicatedSerializer =
     rivals::OneLoses<T, OutArchive> || rivals::OneLoses<T, OutArchive, rivals::Version>;
 
 template <class T>
-concept MapLike = requires {
-  typename T::mapped_type;
-};
+concept MapLike = requires { typename T::mapped_type; };
 
 // A free function takes this type without converting it to a base class.
 template <class T>
-concept DeclaresFreeSerializer = HasDedicatedSerializer<T> ||
+concept DeclaresFreeSerializer =
+    HasDedicatedSerializer<T> ||
     (!MapLike<T> && !(rivals::AllWin<T, OutArchive> && rivals::AllWin<T, OutArchive, rivals::Version>));
 
 template <class T, bool = std::is_class_v<T>>
@@ -175,7 +174,7 @@ std::type_identity<Class> class_of(Member Class::*);
 #define TROUPE_RETURN_CLASS_OF(name)                                           \
   if constexpr (requires { class_of(&T::template name<troupe::OutArchive>); }) \
     return decltype(class_of(&T::template name<troupe::OutArchive>))();        \
-  else if constexpr (requires(troupe::OutArchive & archive, T & value) {       \
+  else if constexpr (requires(troupe::OutArchive& archive, T& value) {         \
                        class_of(&T::name);                                     \
                        value.name(archive);                                    \
                      })                                                        \
@@ -255,8 +254,8 @@ struct Followed<T, true> {
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Winvalid-offsetof"
 template <class T>
-inline constexpr std::size_t kDataSize = offsetof(Followed<T>, troupe_next) -
-                                         (std::is_polymorphic_v<T> ? sizeof(void*) : 0);
+inline constexpr std::size_t kDataSize =
+    offsetof(Followed<T>, troupe_next) - (std::is_polymorphic_v<T> ? sizeof(void*) : 0);
 #pragma GCC diagnostic pop
 
 template <class Derived, class Base>

@@ -73,9 +73,7 @@ struct Completeness<std::array<T, N>> : Completeness<T> {};
 
 // A file may pass on an object reference whose referent it has only declared.
 template <class T>
-concept RefersToIncompleteType = requires {
-  requires !Completeness<typename T::Referent>::kHolds;
-};
+concept RefersToIncompleteType = requires { requires !Completeness<typename T::Referent>::kHolds; };
 
 template <class T, bool WithEnumerators>
 void describe(TypeFacts& facts) {

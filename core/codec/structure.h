@@ -95,15 +95,15 @@ class Structure {
                                               (" x " + std::to_string(std::tuple_size_v<T>) + "]").c_str());
     } else if constexpr (requires { std::tuple_size<T>::value; }) {
       text_ += "(";
-      [this]<std::size_t... I>(std::index_sequence<I...>) { list<Named, std::tuple_element_t<I, T>...>(); }
-      (std::make_index_sequence<std::tuple_size_v<T>>{});
+      [this]<std::size_t... I>(std::index_sequence<I...>) {
+        list<Named, std::tuple_element_t<I, T>...>();
+      }(std::make_index_sequence<std::tuple_size_v<T>>{});
       text_ += ")";
     } else if constexpr (requires { std::variant_size<T>::value; }) {
       text_ += "one of (";
       [this]<std::size_t... I>(std::index_sequence<I...>) {
         list<Named, std::variant_alternative_t<I, T>...>();
-      }
-      (std::make_index_sequence<std::variant_size_v<T>>{});
+      }(std::make_index_sequence<std::variant_size_v<T>>{});
       text_ += ")";
     } else if constexpr (requires(T value) {
                            value.has_value();
@@ -116,9 +116,7 @@ class Structure {
       enclosed<Named, typename T::rep>("", " of ");
       text_ += std::to_string(T::period::num) + "/" + std::to_string(T::period::den) + " s";
     } else if constexpr (requires { typename T::value_type; } &&
-                         (
-                             requires { typename T::iterator; } ||
-                             requires { typename T::container_type; })) {
+                         (requires { typename T::iterator; } || requires { typename T::container_type; })) {
       enclosed<Named, typename T::value_type>("[", "]");
     } else if constexpr (codec_internal::is_enumerable_struct<T>()) {
       add_fields<Named, T>();

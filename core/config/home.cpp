@@ -34,7 +34,7 @@ Result<void> make_private_directory(const std::string& path) {
   if (bad) return system_error(bad.value(), fmt::format("cannot create directory {}", above.string()));
   if (::mkdir(path.c_str(), 0700) == 0) return {};
   if (errno != EEXIST) return system_error(errno, fmt::format("cannot create directory {}", path));
-  struct stat info {};
+  struct stat info{};
   if (::stat(path.c_str(), &info) != 0)
     return system_error(errno, fmt::format("cannot access directory {}", path));
   if (!S_ISDIR(info.st_mode))

@@ -9,7 +9,7 @@ namespace troupe {
 namespace {
 
 std::string inode_of(const char* path) {
-  struct stat info {};
+  struct stat info{};
   return ::stat(path, &info) == 0 ? std::to_string(info.st_ino) : "0";
 }
 

@@ -58,7 +58,7 @@ AccessLog::~AccessLog() { flush(); }
 Result<void> AccessLog::open_file() {
   file_ = UniqueFd(::open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640));
   if (!file_) return system_error(errno, "cannot write the access log " + path_);
-  struct stat found {};
+  struct stat found{};
   ::fstat(file_.get(), &found);
   device_ = found.st_dev;
   inode_ = found.st_ino;
@@ -101,7 +101,7 @@ void AccessLog::write() {
 }
 
 void AccessLog::make_room() {
-  struct stat there {};
+  struct stat there{};
   bool is_ours = ::stat(path_.c_str(), &there) == 0 && there.st_dev == device_ && there.st_ino == inode_;
   if (is_ours && there.st_size < kMaxBytes) return;
   if (is_ours) std::rename(path_.c_str(), (path_ + ".1").c_str());

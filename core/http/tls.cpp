@@ -40,8 +40,7 @@ TlsIdentity::TlsIdentity(TlsFiles files) : files_(std::move(files)), context_(st
 TlsIdentity::~TlsIdentity() = default;
 
 std::time_t TlsIdentity::written() const {
-  struct stat certificate {
-  }, key{};
+  struct stat certificate{}, key{};
   bool are_there =
       ::stat(files_.certificate.c_str(), &certificate) == 0 && ::stat(files_.key.c_str(), &key) == 0;
   auto nanoseconds = [](const timespec& time) { return time.tv_sec * 1'000'000'000 + time.tv_nsec; };

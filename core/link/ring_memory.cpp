@@ -39,7 +39,7 @@ Result<UniqueFd> create_ring_memory(std::size_t ring_bytes) {
 }
 
 Result<RingMemory> RingMemory::map(const UniqueFd& fd) {
-  struct stat status {};
+  struct stat status{};
   if (::fstat(fd.get(), &status) != 0) return system_error(errno, "the shared memory of a link");
   auto bytes = static_cast<std::size_t>(status.st_size);
   RingMemory memory;

@@ -91,7 +91,7 @@ bool become_account(const Account& account) {
 }
 
 void give_stream_to(const Account& account, int descriptor) {
-  struct stat info {};
+  struct stat info{};
   if (::fstat(descriptor, &info) != 0 || (!S_ISFIFO(info.st_mode) && ::isatty(descriptor) == 0)) return;
   [[maybe_unused]] int result = ::fchown(descriptor, account.uid, static_cast<gid_t>(-1));
 }

@@ -24,7 +24,7 @@ Error file_error(const char* action, const std::string& path) {
 Result<std::string> read_file_part(const std::string& path, std::uint64_t offset, std::uint64_t max_bytes) {
   constexpr std::uint64_t kMinBuffer = 4096;
   UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  struct stat status {};
+  struct stat status{};
   if (!file || ::fstat(file.get(), &status) != 0) return file_error("read", path);
   if (offset > 0 && ::lseek(file.get(), static_cast<off_t>(offset), SEEK_SET) < 0)
     return file_error("read", path);

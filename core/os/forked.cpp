@@ -20,7 +20,7 @@ std::array<std::atomic<void (*)()>, 8> handlers;
 
 // Returns the inode, or 0 if the descriptor is not a socket.
 std::uint64_t socket_at(int fd) {
-  struct stat info {};
+  struct stat info{};
   return ::fstat(fd, &info) == 0 && S_ISSOCK(info.st_mode) ? info.st_ino : 0;
 }
 

@@ -234,7 +234,7 @@ std::string describe_exit(int status) {
 
 Result<std::string> find_program(const std::string& program) {
   // stat() comes first, because it honors FileAccessAs on every kernel, and faccessat() only since Linux 5.8.
-  struct stat info {};
+  struct stat info{};
   auto exists = [&](const std::string& path) { return ::stat(path.c_str(), &info) == 0; };
   auto runs = [&](const std::string& path) {
     return exists(path) && S_ISREG(info.st_mode) &&

@@ -21,7 +21,7 @@ namespace troupe {
 Result<ElfFile> read_elf_file(int fd) {
   Error invalid(ErrorKind::invalid_argument, "the file is not a complete 64-bit ELF file");
   static const bool has_library = ::elf_version(EV_CURRENT) != EV_NONE;
-  struct stat info {};
+  struct stat info{};
   if (!has_library || ::fstat(fd, &info) != 0) return invalid;
   std::unique_ptr<Elf, int (*)(Elf*)> elf(::elf_begin(fd, ELF_C_READ, nullptr), ::elf_end);
   const Elf64_Ehdr* header = ::elf64_getehdr(elf.get());

@@ -30,8 +30,7 @@ std::string count_of(std::size_t count, const char* singular, const char* plural
 }
 
 std::string one_line(std::string input, std::size_t max_bytes) {
-  std::replace_if(
-      input.begin(), input.end(), [](unsigned char c) { return c < 0x20 || c == 0x7f; }, ' ');
+  std::replace_if(input.begin(), input.end(), [](unsigned char c) { return c < 0x20 || c == 0x7f; }, ' ');
   if (input.size() <= max_bytes) return input;
   while (max_bytes > 0 && (input[max_bytes] & 0xc0) == 0x80) --max_bytes;
   return input.substr(0, max_bytes) + "…";

@@ -166,7 +166,7 @@ std::string ArchiveWriter::take_pending() { return std::exchange(pending_, {}); 
 Result<ArchiveSummary> read_archive(int file, const std::string& path,
                                     const std::function<Result<void>(ArchiveRecord&)>& visit) {
   using Kind = ArchiveRecordKind;
-  struct stat status {};
+  struct stat status{};
   if (::fstat(file, &status) != 0) return system_error(errno, "cannot read " + path);
   if (!S_ISREG(status.st_mode))
     return Error(ErrorKind::invalid_argument, fmt::format("{} must be a regular file", path));

@@ -46,7 +46,7 @@ struct EndJob {
   NodeId node;
   JobId job;
   std::uint64_t order = 0;  // counts them
-};                          // then JobEndedOn
+};  // then JobEndedOn
 // To all clients: what is heard of that node counts no more.
 struct NodeGone {
   NodeId node;

@@ -26,7 +26,7 @@ struct Hook {
   bool linked = false;
 };
 
-template <Hook ActorRecord::*H>
+template <Hook ActorRecord::* H>
 class Chain {
  public:
   ActorRecord* first() const { return first_; }

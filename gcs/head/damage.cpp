@@ -17,8 +17,7 @@ constexpr std::size_t kMostLines = 20;  // a lost record of a job may take thous
 // The key may be what is damaged; that of an actor is not the id that people know.
 std::string shown_field(const std::string& field) {
   std::string text = field.substr(0, 60);
-  std::replace_if(
-      text.begin(), text.end(), [](char c) { return c < ' ' || c > '~'; }, '?');
+  std::replace_if(text.begin(), text.end(), [](char c) { return c < ' ' || c > '~'; }, '?');
   ActorId actor{text.starts_with("actors/") ? std::strtoull(text.c_str() + 7, nullptr, 10) : 0};
   return actor ? text + " (actor " + to_string(actor) + ")" : text;
 }

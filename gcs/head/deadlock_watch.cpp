@@ -102,9 +102,8 @@ void DeadlockWatch::fail_youngest_request(const Deadlock& deadlock) {
   const Deadlock::Request& youngest = deadlock.youngest;
   if (youngest.job) {
     std::string reason = fmt::format("a deadlock ({}) ended it", describe_for(youngest.job, deadlock));
-    auto killed = head_.ask([&](RequestId request) {
-      return JobEnd{request, youngest.job, reason, EndCause::killed};
-    });
+    auto killed =
+        head_.ask([&](RequestId request) { return JobEnd{request, youngest.job, reason, EndCause::killed}; });
     return head_.background(killed.ignoreResult());
   }
   ClientOutbox* peer = head_.client(youngest.process);

@@ -38,11 +38,8 @@ const ActorRecord& AdminServant::find_durable_actor(capnp::Text::Reader target) 
 kj::Promise<void> AdminServant::wait_for_start(capnp::Text::Reader target) {
   constexpr auto kStartTimeout = 30 * kj::SECONDS;
   ActorId actor = find_durable_actor(target).spec->actor;
-  auto started = head()
-                     .ask([actor](RequestId request) {
-                       return Resolve{request, {}, actor};
-                     })
-                     .ignoreResult();
+  auto started =
+      head().ask([actor](RequestId request) { return Resolve{request, {}, actor}; }).ignoreResult();
   return started.exclusiveJoin(head().timer().afterDelay(kStartTimeout));
 }
 
@@ -106,9 +103,8 @@ kj::Promise<void> AdminServant::restoreState(RestoreStateContext context) {
     if (auto head = weak.lock()) head->restores().erase(actor);
   });
   allow_cancellation(context);
-  auto done = head().ask([&](RequestId request) {
-    return RestoreState{request, actor, read_consent(params.getConsent())};
-  });
+  auto done = head().ask(
+      [&](RequestId request) { return RestoreState{request, actor, read_consent(params.getConsent())}; });
   return done.ignoreResult().attach(kj::mv(forget));
 }
 

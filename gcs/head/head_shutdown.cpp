@@ -43,9 +43,7 @@ void HeadShutdown::shut_down(kj::TimePoint until, bool forget) {
     head_.peers().shut_down_all("the cluster was shut down");
     return farewell();
   };
-  head_.background(head_.ask([forget](RequestId request) {
-                          return Shutdown{request, forget};
-                        })
+  head_.background(head_.ask([forget](RequestId request) { return Shutdown{request, forget}; })
                        .then(kj::mv(recorded), kj::mv(refused)));
 }
 

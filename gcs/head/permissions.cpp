@@ -31,8 +31,8 @@ PermissionRules list_permission_rules() {
   allow(Audience::members, {"missing", "add", "read", "keep", "drop"});
 
   served = capnp::Schema::from<wire::TaskMembership>();
-  allow(Audience::cluster, {"report", "heartbeat", "workerSession", "unknownActors", "checkJournals", "nodes", "leave",
-                            "reportTasks", "reportFaults", "checkClaim"});
+  allow(Audience::cluster, {"report", "heartbeat", "workerSession", "unknownActors", "checkJournals", "nodes",
+                            "leave", "reportTasks", "reportFaults", "checkClaim"});
 
   served = capnp::Schema::from<wire::ObservedSession>();
   allow(Audience::members, {"spawn",          "resolve",      "find",          "kill",

@@ -85,8 +85,7 @@ kj::Promise<void> AdminServant::nodes(NodesContext context) {
   const ControlStore& core = head().core();
   auto results = context.getResults();
   if (!context.getParams().hasForJob()) {
-    view_nodes(
-        core, [&](unsigned n) { return results.initNodes(n); }, NodeRecords::latest);
+    view_nodes(core, [&](unsigned n) { return results.initNodes(n); }, NodeRecords::latest);
     return kj::READY_NOW;
   }
   auto query = context.getParams().getForJob();

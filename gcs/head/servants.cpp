@@ -103,13 +103,10 @@ kj::Promise<void> HeadServant::openJob(OpenJobContext context) {
   context.releaseParams();
   auto generation = std::make_shared<std::uint64_t>(0);
   return head()
-      .ask(
-          [&](RequestId request) {
-            return JobOpen{request, std::move(info)};
-          },
-          [head = &head(), client = kj::mv(client), generation](const Answer& answer) mutable {
-            *generation = head->add_client(std::get<JobOpened>(answer).process, kj::mv(client));
-          })
+      .ask([&](RequestId request) { return JobOpen{request, std::move(info)}; },
+           [head = &head(), client = kj::mv(client), generation](const Answer& answer) mutable {
+             *generation = head->add_client(std::get<JobOpened>(answer).process, kj::mv(client));
+           })
       .then([this, context, generation](kj::Own<Answer>&& answer) mutable {
         const auto& opened = std::get<JobOpened>(*answer);
         auto results = context.getResults();
@@ -215,9 +212,7 @@ kj::Promise<void> MembershipServant::workerSession(WorkerSessionContext context)
   auto client = params.getClient();
   context.releaseParams();
   return head()
-      .ask([&](RequestId request) {
-        return SessionOpen{request, node_, process};
-      })
+      .ask([&](RequestId request) { return SessionOpen{request, node_, process}; })
       .then([this, context, process, client = kj::mv(client)](kj::Own<Answer>&& answer) mutable {
         JobId job = std::get<SessionOpened>(*answer).job;
         // The session would have the rights of the cluster token.
@@ -323,9 +318,7 @@ kj::Promise<void> SessionServant::find(FindContext context) {
     require(Access::call, *actor);
   allow_cancellation(context);
   return head()
-      .ask([&](RequestId request) {
-        return Find{request, std::move(name)};
-      })
+      .ask([&](RequestId request) { return Find{request, std::move(name)}; })
       .then([this, context](kj::Own<Answer>&& answer) mutable {
         write_state(context.getResults().initState(), std::get<ActorState>(*answer));
       });
@@ -341,9 +334,7 @@ kj::Promise<void> SessionServant::kill(KillContext context) {
   }
   allow_cancellation(context);
   return head()
-      .ask([&](RequestId request) {
-        return Kill{request, {params.getActor()}, params.getNoRestart()};
-      })
+      .ask([&](RequestId request) { return Kill{request, {params.getActor()}, params.getNoRestart()}; })
       .then([context](kj::Own<Answer>&& answer) mutable {
         context.getResults().setOver(std::get<Done>(*answer).over);
       });

@@ -17,9 +17,7 @@ kj::Promise<Vacancy> request_vacate(ControlLoop& loop, const Token& token, const
     auto request = connection->bootstrap().castAs<wire::OtherStore>().vacateRequest();
     request.setDespiteHolders(despite_holders);
     return request.send()
-        .then([](auto&& answer) {
-          return Vacancy{answer.getLeft(), answer.getHeld()};
-        })
+        .then([](auto&& answer) { return Vacancy{answer.getLeft(), answer.getHeld()}; })
         .attach(kj::mv(connection));
   });
   return vacancy.exclusiveJoin(loop.timer().afterDelay(kTimeout).then([]() -> kj::Promise<Vacancy> {

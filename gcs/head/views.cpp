@@ -262,8 +262,7 @@ void view_cluster(const HeadState& head, const Visibility& visibility, wire::Clu
   to.setStartedUnix(head.started() / 1000);
   to.setStoreState(text(head.store().state()));
   to.setStoreAwaySince(away_since(head));
-  view_nodes(
-      core, [&](unsigned n) { return to.initNodes(n); }, NodeRecords::latest);
+  view_nodes(core, [&](unsigned n) { return to.initNodes(n); }, NodeRecords::latest);
   auto running = static_cast<unsigned>(core.batch().running().size());
   for (const auto& [id, job] : core.jobs()) running += !job.ended;
   to.setJobsRunning(running);

@@ -20,8 +20,7 @@ constexpr const char* kNeeded[] = {"job_id", "num_gpu", "submit_time", "duration
 
 // "Job ID" becomes job_id.
 std::string plain_column_name(std::string name) {
-  std::ranges::replace_if(
-      name, [](char c) { return c == ' ' || c == '-'; }, '_');
+  std::ranges::replace_if(name, [](char c) { return c == ' ' || c == '-'; }, '_');
   return text::lowercase(name);
 }
 

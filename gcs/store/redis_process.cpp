@@ -217,7 +217,7 @@ Result<void> RedisProcess::wait_until_it_answers() {
 
 // With appendfsync always the server ends when it cannot write.
 std::string RedisProcess::likely_cause() const {
-  struct statvfs disk {};
+  struct statvfs disk{};
   if (::statvfs(options_.directory.c_str(), &disk) != 0) return "";
   if (disk.f_bavail * disk.f_bsize >= kLeastSpace) return "";
   return fmt::format("there is no space left on the disk of {}; free some space", options_.directory);

@@ -8,8 +8,8 @@
 #include <filesystem>
 #include <thread>
 
-#include "core/cluster/services.h"
 #include "core/base/log.h"
+#include "core/cluster/services.h"
 #include "core/control/kj_error.h"
 #include "core/os/affinity.h"
 #include "core/os/process.h"

@@ -19,8 +19,7 @@ std::string model_of_gpu(void* device) {
   std::array<char, 96> text{};
   if (!nvml("nvmlDeviceGetName", device, text.data(), unsigned{text.size() - 1})) return {};
   std::string model = text.data();
-  std::ranges::replace_if(
-      model, [](unsigned char c) { return std::isalnum(c) == 0 && c != '.'; }, '-');
+  std::ranges::replace_if(model, [](unsigned char c) { return std::isalnum(c) == 0 && c != '.'; }, '-');
   return model;
 }
 

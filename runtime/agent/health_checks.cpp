@@ -47,8 +47,7 @@ const char* required_recovery(unsigned long long action) {
 std::string last_line_of(std::string text) {
   text.erase(text.find_last_not_of(" \r\n") + 1);
   text.erase(0, text.rfind('\n') + 1);
-  std::ranges::replace_if(
-      text, [](unsigned char c) { return c < ' '; }, ' ');
+  std::ranges::replace_if(text, [](unsigned char c) { return c < ' '; }, ' ');
   return text;
 }
 
@@ -123,7 +122,7 @@ std::vector<DetectedFault> GpuChecks::check_devices() {
 
 std::optional<std::string> find_full_disk(const std::string& directory) {
   constexpr std::uint64_t kMinFreeBytes = std::uint64_t{1} << 20;
-  struct statvfs disk {};
+  struct statvfs disk{};
   if (::statvfs(directory.c_str(), &disk) != 0 || disk.f_blocks == 0) return std::nullopt;
   if (disk.f_bavail * disk.f_frsize < kMinFreeBytes) return "the disk of " + directory + " is full";
   if (disk.f_files > 0 && disk.f_favail == 0) return "the disk of " + directory + " has no free inodes";

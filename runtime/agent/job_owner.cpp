@@ -21,7 +21,7 @@ namespace {
 Result<void> make_account_directory(const std::string& users, const std::string& path,
                                     const Account& account) {
   if (::mkdir(users.c_str(), 0755) == 0) ::chmod(users.c_str(), 0755);
-  struct stat info {};
+  struct stat info{};
   if (::stat(users.c_str(), &info) != 0) return system_error(errno, "cannot create the directory " + users);
   if (info.st_uid != 0 || (info.st_mode & 022) != 0)
     return Error(ErrorKind::invalid_argument,

@@ -47,7 +47,8 @@ std::vector<JournalKeeper::Entry> JournalKeeper::idle() const {
   for (fs::directory_iterator at(folder_, bad), end; !bad && at != end && out.size() < kMostAsked;
        at.increment(bad)) {
     Entry entry{.path = at->path()};
-    if (std::sscanf(at->path().filename().c_str(), "%" SCNu64 "-%" SCNx64, &entry.actor, &entry.key) != 2) continue;
+    if (std::sscanf(at->path().filename().c_str(), "%" SCNu64 "-%" SCNx64, &entry.actor, &entry.key) != 2)
+      continue;
     if (!runs_here_(entry.actor) && !unknown_.contains(entry.path)) out.push_back(std::move(entry));
   }
   return out;
@@ -83,8 +84,8 @@ kj::Promise<void> JournalKeeper::ask() {
       asked[i].setKey(entries[i].key);
     }
     return request.send().then(
-        [this, alive = std::weak_ptr(alive_), entries = std::move(entries)](
-            capnp::Response<wire::Membership::CheckJournalsResults> answer) {
+        [this, alive = std::weak_ptr(alive_),
+         entries = std::move(entries)](capnp::Response<wire::Membership::CheckJournalsResults> answer) {
           if (!alive.expired()) carry_out(entries, answer.getFates());
         },
         [](kj::Exception&&) {});  // asked again
@@ -92,15 +93,18 @@ kj::Promise<void> JournalKeeper::ask() {
   return kj::READY_NOW;
 }
 
-void JournalKeeper::carry_out(const std::vector<Entry>& entries, capnp::List<wire::JournalFate>::Reader fates) {
+void JournalKeeper::carry_out(const std::vector<Entry>& entries,
+                              capnp::List<wire::JournalFate>::Reader fates) {
   FileAccessAs as_owner(account_);
   std::size_t removed = 0;  // the rest in the next look
   for (unsigned i = 0; i < entries.size(); ++i) {
     const Entry& entry = entries[i];
     wire::JournalFate fate = fates[i];
     if (fate == wire::JournalFate::UNKNOWN && unknown_.insert(entry.path).second) {
-      log(Level::info, fmt::format("keeping the journal {}, of which this head has no record; delete it if no "
-                                   "other cluster needs it", entry.path));
+      log(Level::info,
+          fmt::format("keeping the journal {}, of which this head has no record; delete it if no "
+                      "other cluster needs it",
+                      entry.path));
     } else if (fate == wire::JournalFate::DELETED && !runs_here_(entry.actor)) {
       remove(entry.path);
       if (++removed == kMostRemoved) return;

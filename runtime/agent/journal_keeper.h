@@ -48,7 +48,7 @@ class JournalKeeper {
   RunsHere runs_here_;
   std::optional<Account> account_;  // It owns the files.
   kj::Maybe<wire::Membership::Client> membership_;
-  std::set<std::string> unknown_;  // The paths that the current head does not know.
+  std::set<std::string> unknown_;                         // The paths that the current head does not know.
   std::shared_ptr<int> alive_ = std::make_shared<int>();  // expires with this, for tasks on the loop
 };
 

@@ -57,7 +57,7 @@ bool LogFile::open() {
     complain(system_error(errno, "cannot open the log " + path_).message);
     return false;
   }
-  struct stat info {};
+  struct stat info{};
   size_ = ::fstat(fd_.get(), &info) == 0 ? static_cast<std::size_t>(info.st_size) : 0;
   return true;
 }
@@ -74,7 +74,7 @@ std::string LogFile::tail(std::string_view prefix, std::size_t lines) {
   std::string text;
   for (int age = 0; age < files_ && text.size() < kMostRead; ++age) {
     UniqueFd fd(::open(name(age).c_str(), O_RDONLY | O_CLOEXEC));
-    struct stat info {};
+    struct stat info{};
     if (!fd || ::fstat(fd.get(), &info) != 0) break;
     auto size = static_cast<std::size_t>(info.st_size);
     std::size_t want = std::min(size, kMostRead - text.size());

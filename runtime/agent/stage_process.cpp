@@ -101,7 +101,7 @@ Result<StagedProgram> stage_as_owner(const JobOwner& owner, std::uint64_t job, c
 }
 
 int serve_stage_request() {
-  struct stat info {};
+  struct stat info{};
   std::vector<std::byte> bytes(::fstat(kStageRequestFile, &info) == 0 ? static_cast<std::size_t>(info.st_size)
                                                                       : 0);
   if (bytes.empty() || ::pread(kStageRequestFile, bytes.data(), bytes.size(), 0) != info.st_size) {

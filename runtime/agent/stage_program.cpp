@@ -26,7 +26,7 @@ bool is_executable(const std::string& path) { return ::access(path.c_str(), X_OK
 
 // Package managers preserve the modification time, so this is the time of the last change to the inode.
 std::int64_t installed_unix_ms(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   return ::stat(path.c_str(), &info) == 0 ? info.st_ctim.tv_sec * 1000 + info.st_ctim.tv_nsec / 1'000'000 : 0;
 }
 
@@ -140,7 +140,7 @@ class Staging {
     if (!opened) return opened.error();
     cache_.emplace(std::move(*opened));
     staged_.pin = cache_->pin();
-    struct statvfs mount {};
+    struct statvfs mount{};
     if (::statvfs(cache_->directory().c_str(), &mount) == 0 && (mount.f_flag & ST_NOEXEC) != 0) {
       return Error(
           ErrorKind::invalid_argument,

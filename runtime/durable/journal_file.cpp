@@ -41,7 +41,7 @@ Result<Bytes> read_file(const std::string& path, bool& found) {
   UniqueFd fd(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));  // A FIFO must not block a node.
   found = static_cast<bool>(fd);
   if (!fd && errno == ENOENT) return Bytes();
-  struct stat info {};
+  struct stat info{};
   if (!fd || ::fstat(fd.get(), &info) != 0) return system_error(errno, "cannot read " + path);
   Bytes out(static_cast<std::size_t>(info.st_size));
   std::size_t have = 0;

@@ -32,7 +32,7 @@ std::optional<std::string> state_of_copy(const std::string& scratch, const std::
     std::string path = at->path().string().substr(scratch.size());
     bool is_cache = path.find("/__pycache__/") != path.npos && path.ends_with(".pyc");
     if (is_cache || path.ends_with("/__pycache__")) continue;
-    struct stat info {};
+    struct stat info{};
     if (::lstat(at->path().c_str(), &info) != 0) return std::nullopt;
     lines.push_back(fmt::format("{} {}", path, info.st_mode));
     if (!S_ISDIR(info.st_mode))

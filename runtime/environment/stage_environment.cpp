@@ -28,7 +28,7 @@ bool continues_file_name(char next) {
 
 // A path from another node may name a directory that some other user has created here.
 bool is_trusted_directory(const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   return ::stat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode) &&
          (info.st_uid == ::geteuid() || info.st_uid == 0);
 }

@@ -27,7 +27,7 @@ Operation make(OpKind kind, Tensor in, Tensor out, Communicator::Limit limit) {
 
 // A connection that its peer has closed must be an error of the write, not the end of the process.
 void ignore_broken_pipes() {
-  struct sigaction now {};
+  struct sigaction now{};
   if (sigaction(SIGPIPE, nullptr, &now) == 0 && now.sa_handler == SIG_DFL) signal(SIGPIPE, SIG_IGN);
 }
 

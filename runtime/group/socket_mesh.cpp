@@ -141,8 +141,8 @@ Result<std::string> SocketMesh::address() {
 
 bool SocketMesh::connect(const std::vector<std::string>& addresses) {
   if (size_ == 1) return !failed();
-  auto made = meeting_.connect(
-      addresses, wake_.get(), [this] { return deadline(); }, [this] { return failed(); });
+  auto made =
+      meeting_.connect(addresses, wake_.get(), [this] { return deadline(); }, [this] { return failed(); });
   if (failed()) return false;
   if (!made.problem.empty()) {
     fail({Error(ErrorKind::unavailable,

@@ -29,7 +29,7 @@ Result<UniqueFd> sealed_file(const char* name, std::uint64_t size) {
 }
 
 Result<std::uint64_t> sealed_size(const UniqueFd& fd) {
-  struct stat status {};
+  struct stat status{};
   if (::fstat(fd.get(), &status) != 0) return system_error(errno, "the shared memory of the node's objects");
   int seals = ::fcntl(fd.get(), F_GET_SEALS);
   if (!S_ISREG(status.st_mode) || seals < 0 ||

@@ -28,7 +28,7 @@ int build_id(dl_phdr_info* info, std::size_t, void* out) {
 
 std::uint64_t content_hash(const char* path) {
   UniqueFd file(::open(path, O_RDONLY | O_CLOEXEC));
-  struct stat info {};
+  struct stat info{};
   if (!file || ::fstat(file.get(), &info) != 0 || info.st_size == 0) return 0;
   void* data = ::mmap(nullptr, static_cast<std::size_t>(info.st_size), PROT_READ, MAP_PRIVATE, file.get(), 0);
   if (data == MAP_FAILED) return 0;

@@ -31,7 +31,7 @@ Result<std::string> Journals::prepare(const Durability& plan, const JournalOwner
   if (auto made = make_private_directory(folder_); !made) return made.error();
   std::string name = journal_name(owner);
   if (plan.place == Durability::Place::node) return folder_ + "/" + name;
-  struct stat info {};
+  struct stat info{};
   if (::stat(plan.path.c_str(), &info) != 0 || !S_ISDIR(info.st_mode)) {
     return Error(ErrorKind::not_found,
                  fmt::format("the shared directory {} for the actor's journal does not exist on this node",

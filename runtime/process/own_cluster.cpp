@@ -39,7 +39,7 @@ bool is_of_this_machine_alone() {
 // A head from before the boot has certainly exited. A head that exited later may be about to be replaced.
 bool is_from_before_the_boot() {
   auto directory = home();
-  struct stat file {};
+  struct stat file{};
   if (!directory || ::stat((*directory + "/cluster").c_str(), &file) != 0) return false;
   std::ifstream in("/proc/stat");
   for (std::string key; in >> key; in.ignore(1 << 16, '\n')) {

@@ -84,7 +84,7 @@ void add_warning_handler(WarningHandler handler, bool is_program) {
     return;
   }
   thread_without_signals(handle_signals).detach();
-  struct sigaction action {};
+  struct sigaction action{};
   action.sa_handler = on_signal;
   action.sa_flags = SA_RESTART;
   ::sigaction(SIGTERM, &action, nullptr);

@@ -45,7 +45,7 @@ void record_own_stack(int /*signal*/) {
 }
 
 bool install_stack_handler() {
-  struct sigaction action {};
+  struct sigaction action{};
   ::sigaction(stack_signal(), nullptr, &action);
   if (action.sa_handler != SIG_DFL) return action.sa_handler == record_own_stack;
   void* frame = nullptr;

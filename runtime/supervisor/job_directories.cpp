@@ -51,11 +51,13 @@ Result<std::vector<std::string>> JobDirectories::prepare(Launch& launch) {
     std::error_code ignored;
     if (std::filesystem::create_directories(directory, ignored)) ::chmod(directory.c_str(), 0700);
     if (is_writable_directory(directory)) {
-      notes.push_back(fmt::format("created the directory in TMPDIR, {}, on node {}", directory, launch.node_name));
+      notes.push_back(
+          fmt::format("created the directory in TMPDIR, {}, on node {}", directory, launch.node_name));
       return notes;
     }
-    notes.push_back(fmt::format("cannot create or write to TMPDIR={} on node {}, so the job gets {}, which is removed afterward",
-                                directory, launch.node_name, launch.temporary_directory));
+    notes.push_back(fmt::format(
+        "cannot create or write to TMPDIR={} on node {}, so the job gets {}, which is removed afterward",
+        directory, launch.node_name, launch.temporary_directory));
   }
   if (auto used = use_private_directory(launch); !used) return used.error();
   return notes;
@@ -63,7 +65,7 @@ Result<std::vector<std::string>> JobDirectories::prepare(Launch& launch) {
 
 Result<void> JobDirectories::use_private_directory(Launch& launch) {
   const std::string& directory = launch.temporary_directory;
-  struct stat info {};
+  struct stat info{};
   // The attached commands share the directory, so it may exist. Another account may have guessed its name.
   if ((::mkdir(directory.c_str(), 0700) != 0 && errno != EEXIST) || ::lstat(directory.c_str(), &info) != 0)
     return system_error(errno, "cannot create the job's temporary directory " + directory);

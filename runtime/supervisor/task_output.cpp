@@ -25,7 +25,7 @@ constexpr int kMaxFinalReads = 64;
 
 // For a user, /proc/self would be the supervisor.
 bool is_in_proc(int descriptor) {
-  struct statfs info {};
+  struct statfs info{};
   return ::fstatfs(descriptor, &info) == 0 && info.f_type == PROC_SUPER_MAGIC;
 }
 

@@ -58,7 +58,7 @@ bool has_random_device_open() {
   std::error_code failed;
   for (std::filesystem::directory_iterator at("/proc/self/fd", failed), end; !failed && at != end;
        at.increment(failed)) {
-    struct stat info {};
+    struct stat info{};
     if (::stat(at->path().c_str(), &info) != 0 || !S_ISCHR(info.st_mode)) continue;
     if (info.st_rdev == makedev(1, 8) || info.st_rdev == makedev(1, 9)) return true;
   }

@@ -32,7 +32,7 @@ unsigned long own_umask() {
 std::uint32_t ignored_signals() {
   std::uint32_t all = 0;
   for (int number = 1; number < 32; ++number) {
-    struct sigaction action {};
+    struct sigaction action{};
     if (::sigaction(number, nullptr, &action) == 0 && action.sa_handler == SIG_IGN) all |= 1U << number;
   }
   return all;

@@ -24,8 +24,10 @@ void put(std::string& out, std::string_view field) {
   out += field;
 }
 template <class Number>
-requires std::is_arithmetic_v<Number>
-void put(std::string& out, Number number) { put(out, std::to_string(number)); }
+  requires std::is_arithmetic_v<Number>
+void put(std::string& out, Number number) {
+  put(out, std::to_string(number));
+}
 
 // Takes fields of the form LENGTH:BYTES off the front.
 struct Fields {
@@ -46,7 +48,7 @@ struct Fields {
   }
   void get(std::string& out) { out = next(); }
   template <class Number>
-  requires std::is_arithmetic_v<Number>
+    requires std::is_arithmetic_v<Number>
   void get(Number& out) {
     auto text = next();
     auto [end, bad] = std::from_chars(text.data(), text.data() + text.size(), out);

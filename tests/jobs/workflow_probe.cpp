@@ -74,10 +74,7 @@ void perform(int argc, char** argv) {
       {"shell", [&] { workflow::save({.steps = {{.name = "a", .shell = argument}}}, file); }},
       {"after",
        [&] { workflow::save({.steps = {{.name = "a", .shell = "true", .after = {argument}}}}, file); }},
-      {"twice",
-       [&] {
-         workflow::save({.steps = {2, {.name = "a", .shell = "true"}}}, file);
-       }},
+      {"twice", [&] { workflow::save({.steps = {2, {.name = "a", .shell = "true"}}}, file); }},
       {"run", [&] { print(workflow::run(file, {argument})); }},
       {"extras", [&] { save_with_extras(file); }},
       {"request",

@@ -24,8 +24,7 @@ std::string result_of(Work work) {
     return fmt::format("\tok:{}", fmt::join(std::vector<long>{work()}, ","));
   } catch (const troupe::Failure& failure) {
     std::string message = failure.what();
-    std::ranges::replace_if(
-        message, [](char letter) { return letter == '\n' || letter == '\t'; }, ' ');
+    std::ranges::replace_if(message, [](char letter) { return letter == '\n' || letter == '\t'; }, ' ');
     return fmt::format("\terror:{}:{}", to_string(failure.error().kind), message);
   }
 }

@@ -7,7 +7,7 @@
 namespace cereal {
 template <class Archive>
 void serialize(Archive& archive, std::complex<float>& value) {
-  archive(reinterpret_cast<float(&)[2]>(value));
+  archive(reinterpret_cast<float (&)[2]>(value));
 }
 }  // namespace cereal
 

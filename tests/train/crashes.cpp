@@ -215,7 +215,9 @@ int main(int argc, char** argv) {
                      "/troupe-crashes-XXXXXX";
   if (::mkdtemp(base.data()) == nullptr) return std::perror("crashes"), 1;
   root = base + "/run";
-  { troupe::Blobs made(root); }
+  {
+    troupe::Blobs made(root);
+  }
   fs::copy(root, base + "/empty", fs::copy_options::recursive);
   records = true;
   auto acknowledged = write_checkpoints();

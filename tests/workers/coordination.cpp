@@ -212,10 +212,8 @@ void queue_basics() {
   blocked.get();
   check(queue.size() == 3 && queue.pop_batch(10) == std::vector{2, 3, 4}, "the items keep their order");
   for (const auto& misuse : std::vector<std::function<void()>>{
-           [&] {
-             queue.push_batch({1, 2, 3, 4});
-           },
-           [&] { queue.pop_batch(0); }, [] { DistributedQueue<std::string>::find("numbers"); },
+           [&] { queue.push_batch({1, 2, 3, 4}); }, [&] { queue.pop_batch(0); },
+           [] { DistributedQueue<std::string>::find("numbers"); },
            [] { DistributedQueue<int>::create(1, troupe::ActorOptions().max_restarts(1)); }})
     check(failure_of(misuse).kind == ErrorKind::invalid_argument, "a misuse is refused");
   auto objects = DistributedQueue<troupe::ObjectRef<std::string>>::create();

@@ -34,7 +34,7 @@ RawTerminal::~RawTerminal() {
 
 Interruption::Interruption() {
   received_signal = 0;
-  struct sigaction action {};
+  struct sigaction action{};
   action.sa_handler = record_signal;
   action.sa_flags = static_cast<int>(SA_RESETHAND);
   for (std::size_t i = 0; i < kSignals.size(); ++i) {

@@ -35,7 +35,7 @@ Result<std::string> read_trial_log(HeadClient& client, const std::string& direct
                   path));
   if (path.find('\0') != std::string::npos) return unavailable;
   UniqueFd file(::open(path.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
-  struct stat status {};
+  struct stat status{};
   if (!file || ::fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode) ||
       !may_read_file(self.getUser(), status))
     return unavailable;

@@ -81,7 +81,7 @@ std::int64_t setting(const char* name, std::int64_t otherwise) {
 }
 
 std::uint64_t host_id() {
-  struct stat status {};
+  struct stat status{};
   return ::stat("/proc/self/ns/net", &status) == 0 ? status.st_ino : 0;
 }
 

@@ -210,7 +210,7 @@ bool is_pinned(const void* pointer) {
 }
 
 IpcHandle IpcHandle::of(int fd, int card) {
-  struct stat status {};
+  struct stat status{};
   ::fstat(fd, &status);
   auto number = [](auto value) { return static_cast<std::uint64_t>(value); };
   return {host_id(), number(::getpid()), number(fd), status.st_ino, number(status.st_size), number(card)};
@@ -219,7 +219,7 @@ IpcHandle IpcHandle::of(int fd, int card) {
 int IpcHandle::open() const {
   if (host != host_id() || pid == static_cast<std::uint64_t>(::getpid())) return -1;
   std::string path = "/proc/" + std::to_string(pid) + "/fd/" + std::to_string(fd);
-  struct stat status {};
+  struct stat status{};
   auto is_same_file = [&] {
     return status.st_ino == inode && static_cast<std::uint64_t>(status.st_size) == size;
   };

@@ -285,9 +285,8 @@ cudaError_t cudaEventQuery(cudaEvent_t handle) {
 
 cudaError_t cudaMemcpyAsync(void* to, const void* from, std::size_t bytes, cudaMemcpyKind,
                             cudaStream_t stream) {
-  return with_stream(stream, [&](Stream& queue) {
-    return queue_copy(to, bytes, from, bytes, {bytes, 1}, queue);
-  });
+  return with_stream(stream,
+                     [&](Stream& queue) { return queue_copy(to, bytes, from, bytes, {bytes, 1}, queue); });
 }
 
 // The width must not exceed either pitch.

@@ -22,12 +22,12 @@ constexpr int kCannotRun = 127;
 // Several Python versions can share a bin directory. The latest installation has written this program.
 // The directories above an environment may be shared, so only the owner of this program is trusted there.
 const char* newest_own_path(const glob_t& paths) {
-  struct stat own {};
+  struct stat own{};
   if (::stat("/proc/self/exe", &own) != 0) return nullptr;
   const char* newest = nullptr;
   time_t latest = 0;
   for (size_t index = 0; index < paths.gl_pathc; ++index) {
-    struct stat status {};
+    struct stat status{};
     if (::lstat(paths.gl_pathv[index], &status) != 0 || status.st_uid != own.st_uid ||
         status.st_mtime < latest)
       continue;

@@ -108,7 +108,7 @@ const std::pair<const char*, std::span<const Command>> kSections[] = {
 // Returns the exit status of a successful command. It fails if a file did not receive the whole output, for
 // example on a full disk. The reader of a pipe or a terminal may leave early.
 int finish_output(const std::string& command) {
-  struct stat output {};
+  struct stat output{};
   if (::fstat(STDOUT_FILENO, &output) != 0 || S_ISFIFO(output.st_mode) || S_ISSOCK(output.st_mode))
     return kOk;
   if (::isatty(STDOUT_FILENO) != 0 || errno == EIO) return kOk;  // EIO means a terminal that has hung up.

@@ -138,8 +138,9 @@ bool FunctionPools::is_busy() const {
 }
 
 bool FunctionPools::has_unmet_demand(std::int64_t now) const {
-  return now < release_until_ || std::any_of(entries_.begin(), entries_.end(),
-                                             [](const Entry& entry) { return entry.pool->lacks_members(); });
+  return now < release_until_ || std::any_of(
+                                     entries_.begin(), entries_.end(),
+                                     [](const Entry& entry) { return entry.pool->lacks_members(); });
 }
 
 void FunctionPools::close() {

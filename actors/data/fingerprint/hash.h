@@ -29,7 +29,10 @@ class Hash {
     return *this;
   }
   template <class T>
-  requires std::is_arithmetic_v<T> Hash& add(T number) { return add(fmt::format("{}", number)); }
+    requires std::is_arithmetic_v<T>
+  Hash& add(T number) {
+    return add(fmt::format("{}", number));
+  }
   Hash& add(const File& file) {
     return add(file.path).add(file.size).add(file.modified_ns).add(file.changed_ns).add(file.partition);
   }

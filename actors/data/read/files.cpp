@@ -31,7 +31,7 @@ std::int64_t nanoseconds_of(const timespec& time) {
 }
 
 File described(const std::string& path) {
-  struct stat found {};
+  struct stat found{};
   if (::stat(path.c_str(), &found) != 0) throw_failure(system_error(errno, "cannot read " + path));
   if (!S_ISREG(found.st_mode))
     throw_invalid(

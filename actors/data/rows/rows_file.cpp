@@ -118,7 +118,7 @@ void ExampleRowsWriter::finish(std::string_view metadata) {
 
 RowsFile::RowsFile(const std::string& path) {
   int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  struct stat found {};
+  struct stat found{};
   if (file < 0 || ::fstat(file, &found) != 0) throw_failure(system_error(errno, "cannot read " + path));
   size_ = static_cast<std::size_t>(found.st_size);
   void* bytes = size_ < sizeof header_ ? MAP_FAILED : ::mmap(nullptr, size_, PROT_READ, MAP_SHARED, file, 0);

@@ -154,7 +154,7 @@ void BlockQueue::await_oldest() {
 bool BlockQueue::relieve_stall() {
   const Resources& needed = launcher_->options.resources();
   const std::vector<NodeDescription> all = schedulable_nodes();
-  auto fits = [&](const Resources& wanted, Resources NodeDescription::*amounts) {
+  auto fits = [&](const Resources& wanted, Resources NodeDescription::* amounts) {
     return std::ranges::any_of(all,
                                [&](const NodeDescription& node) { return (node.*amounts).covers(wanted); });
   };

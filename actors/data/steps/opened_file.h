@@ -20,7 +20,7 @@ struct OpenedFile {
 };
 
 inline OpenedFile state_of_file(const std::string& path) {
-  struct stat found {};
+  struct stat found{};
   if (::stat(path.c_str(), &found) != 0) found = {};
   return {path, found.st_size, found.st_ctim.tv_sec * std::int64_t{1'000'000'000} + found.st_ctim.tv_nsec};
 }

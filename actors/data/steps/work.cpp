@@ -68,9 +68,8 @@ class PieceTask {
     const Layout& layout = piece_.part.layout;
     const Origin first{piece_.id, piece_.part.lines_before};
     if (!plan_.steps.empty() && planned(1).step.kind == RecordStepKind::texts)
-      run_text_steps(text.bytes, layout, [&](std::uint64_t line) {
-        return Origin{first.piece, first.line + line};
-      });
+      run_text_steps(text.bytes, layout,
+                     [&](std::uint64_t line) { return Origin{first.piece, first.line + line}; });
     else
       begin({RowSet(plan_.settings.is_plain), parse_records(text.bytes, layout, first, result(0))});
     block_.lines = first.line + lines_in(text.bytes);

@@ -11,7 +11,7 @@ ParallelConfig choose_rank_resources(ParallelConfig wanted, const std::vector<No
   double gpus = wanted.gpus.value_or(has_gpus ? 1 : 0);
   wanted.gpus = gpus;
   if (wanted.cpus) return wanted;
-  auto fits = [&](double cpus, double NodeCapacity::*available, std::uint32_t needed) {
+  auto fits = [&](double cpus, double NodeCapacity::* available, std::uint32_t needed) {
     double ranks = 0;
     double group = wanted.layout.tensor;  // These ranks must share a node.
     for (const NodeCapacity& node : nodes)

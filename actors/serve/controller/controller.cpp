@@ -39,8 +39,7 @@ bool can_move(const GatewayOptions& options) {
 
 Controller::Controller()
     : self_(context().self<Controller>()),
-      timer_(every(
-          kGatewayPollInterval, [this] { poll_gateways(); }, TimerAccess::read_only)) {}
+      timer_(every(kGatewayPollInterval, [this] { poll_gateways(); }, TimerAccess::read_only)) {}
 
 void Controller::open_gateway(const std::string& node, const std::optional<GatewayOptions>& options) {
   auto found = gateways_.find(node);

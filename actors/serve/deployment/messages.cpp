@@ -115,9 +115,7 @@ void visit_fields(GatewayOptions& self, const auto& visit) {
 }
 
 template <class T>
-concept HasFields = requires(T& value) {
-  visit_fields(value, [](const char*, auto&) {});
-};
+concept HasFields = requires(T& value) { visit_fields(value, [](const char*, auto&) {}); };
 
 template <class T>
 json write_field(T& value) {

@@ -127,7 +127,7 @@ void from_text(const std::string& text, Deployment& message);
 void from_text(const std::string& text, GatewayOptions& message);
 
 template <class Archive, class Message>
-requires std::same_as<Message, Deployment> || std::same_as<Message, GatewayOptions>
+  requires std::same_as<Message, Deployment> || std::same_as<Message, GatewayOptions>
 void serialize(Archive& archive, Message& message) {
   std::string text = to_text(message);
   archive(text);

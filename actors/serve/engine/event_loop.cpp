@@ -51,7 +51,9 @@ void run_by_size(std::size_t bytes, std::move_only_function<void()> function) {
   asio::post(*threads, std::move(function));
 }
 
-void post_to_engine_loop(std::move_only_function<void()> function) { asio::post(engine_loop(), std::move(function)); }
+void post_to_engine_loop(std::move_only_function<void()> function) {
+  asio::post(engine_loop(), std::move(function));
+}
 
 void post_to_engine_loop(std::chrono::milliseconds delay, std::move_only_function<void()> function) {
   auto timer = std::make_shared<asio::steady_timer>(engine_loop(), delay);

@@ -64,7 +64,7 @@ ApiKeys KeyRing::deployed() const {
 // Another user could create a file at this path, for example in /tmp.
 std::optional<std::string> KeyRing::read_file(const ApiKeys& keys) {
   constexpr off_t kMaxBytes = off_t{1} << 20;
-  struct stat status {};
+  struct stat status{};
   if (::stat(keys.file.c_str(), &status) != 0 || !S_ISREG(status.st_mode) || status.st_size > kMaxBytes)
     return std::nullopt;
   if (status.st_uid != keys.owner && status.st_uid != ::geteuid() && status.st_uid != 0) return std::nullopt;

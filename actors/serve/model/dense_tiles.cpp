@@ -85,8 +85,7 @@ class Tiles::Counting {
 #ifdef __x86_64__
   [[gnu::target("popcnt")]]
 #endif
-  std::size_t
-  closest_to(std::size_t row, std::span<const std::uint8_t> candidates) const {
+  std::size_t closest_to(std::size_t row, std::span<const std::uint8_t> candidates) const {
     std::size_t best = 0, compared = std::min(each_, kMaxCompared);
     int fewest = INT32_MAX;
     for (std::size_t c = 0; c < candidates.size(); ++c) {

@@ -44,8 +44,7 @@ Request read_plain_request(const nlohmann::json& fields) {
 
 Probe read_unmatched(const std::string& json, const Signature& signature, InferRequest& request) {
   // Only the top level is kept. The tensors may be large, and may contain NaN, which this parser refuses.
-  auto top = nlohmann::json::parse(
-      json, [](int depth, auto, const auto&) { return depth <= 1; }, false);
+  auto top = nlohmann::json::parse(json, [](int depth, auto, const auto&) { return depth <= 1; }, false);
   if (top.is_object() && top.contains("text_input")) return {{}, check_json(json)};
   if (top.is_object() && !top.contains("inputs"))
     return {to_values(read_plain_request(nlohmann::json::parse(check_depth(json))))};

@@ -114,7 +114,7 @@ void ModelDirectory::lock_against_cleaners() {
   if (::mkdir(path().c_str(), 0700) != 0 && errno != EEXIST)
     throw_failure(system_error(errno, "cannot create the directory " + path()));
   // If a cleaner has removed the directory, another user can have created it again.
-  struct stat status {};
+  struct stat status{};
   if (::lstat(path().c_str(), &status) != 0 || !S_ISDIR(status.st_mode) || status.st_uid != ::geteuid())
     throw_failure(Error(ErrorKind::unavailable, "the directory " + path() + " now belongs to another user"));
   int before = std::exchange(lock_, ::open(path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));

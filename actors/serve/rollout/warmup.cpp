@@ -40,9 +40,8 @@ Outcome try_probe(Host& host, const Probe& probe) {
 
 std::string send_zeros(Host& host) {
   Probe zeros{.inputs = zeros_for(host.signature()), .is_synthetic = true};
-  Outcome outcome = try_call([&] {
-    return Outcome{{}, 200, check_outputs(host.model().predict(zeros.inputs), host.signature())};
-  });
+  Outcome outcome = try_call(
+      [&] { return Outcome{{}, 200, check_outputs(host.model().predict(zeros.inputs), host.signature())}; });
   if (outcome.why.empty()) {
     host.samples().add(std::move(zeros));
     return "";

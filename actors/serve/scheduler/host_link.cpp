@@ -45,9 +45,8 @@ class Host::TensorReader final : public ResponseReader, public std::enable_share
 
   void finish(const Outcome& outcome) override {
     if (outcome.status != 200) return on_outcome_(outcome);
-    run_by_size(output_bytes_, [this, self = shared_from_this()] {
-      on_outcome_({std::move(outputs_), 200, ""});
-    });
+    run_by_size(output_bytes_,
+                [this, self = shared_from_this()] { on_outcome_({std::move(outputs_), 200, ""}); });
   }
   bool has_output() const override { return has_output_; }
   bool is_unwanted() const override { return is_unwanted_ && is_unwanted_(); }

@@ -151,8 +151,8 @@ Tree pack_all(Blobs& blobs, const std::string& directory) {
 }
 
 void unpack(Blobs& blobs, const std::string& tree, const std::string& directory) {
-  checked(unpack_listing(
-      blobs.read(tree), [&](const std::string& blob) { return blobs.path(blob); }, directory));
+  checked(
+      unpack_listing(blobs.read(tree), [&](const std::string& blob) { return blobs.path(blob); }, directory));
 }
 
 }  // namespace troupe::directories

@@ -26,7 +26,7 @@ namespace fs = std::filesystem;
 
 // The loader splits LD_PRELOAD at spaces and colons, and expands names after `$`.
 bool can_load_from(const std::string& directory) {
-  struct statvfs status {};
+  struct statvfs status{};
   return directory.find_first_of(" :$") == std::string::npos && ::statvfs(directory.c_str(), &status) == 0 &&
          (status.f_flag & ST_NOEXEC) == 0;
 }
@@ -35,7 +35,7 @@ std::string private_temporary_directory() {
   for (const char* base : {"/tmp", "/var/tmp", "/dev/shm"}) {
     std::string path = fmt::format("{}/troupe-preload-{}", base, ::geteuid());
     (void)::mkdir(path.c_str(), S_IRWXU);
-    struct stat status {};
+    struct stat status{};
     if (::lstat(path.c_str(), &status) == 0 && S_ISDIR(status.st_mode) && status.st_uid == ::geteuid() &&
         (status.st_mode & (S_IWGRP | S_IWOTH)) == 0 && can_load_from(path))
       return path;
@@ -154,7 +154,7 @@ Access& Accesses::add_access(Event event, std::uint64_t number, const std::strin
 }
 
 std::optional<std::uint64_t> version_of(const std::string& path) {
-  struct stat status {};
+  struct stat status{};
   return ::stat(path.c_str(), &status) == 0 ? std::optional<std::uint64_t>(version_of(status)) : std::nullopt;
 }
 

@@ -28,8 +28,7 @@ constexpr const char* kOwnProgram = "the program";  // Its trials are functions.
 // "hf_token.yaml" and "apikeys/" suggest secrets, but "tokenizer.py" and "keypoints/" do not.
 bool suggests_secrets(const fs::path& path) {
   std::string words = text::lowercase(path.string()) + " ";
-  std::ranges::replace_if(
-      words, [](char letter) { return letter < 'a' || letter > 'z'; }, ' ');
+  std::ranges::replace_if(words, [](char letter) { return letter < 'a' || letter > 'z'; }, ' ');
   constexpr std::string_view kSigns[] = {"secret",  "credential", "passw", "token ",
                                          "tokens ", "key ",       "keys "};
   return std::ranges::any_of(kSigns, [&](std::string_view sign) { return words.find(sign) != words.npos; });
@@ -88,7 +87,7 @@ FileDigests CodeFiles::differences() {
   FileDigests out;
   for (auto& [name, file] : files_) {
     std::string path = path_of(name);
-    struct stat status {};
+    struct stat status{};
     bool exists = ::stat(path.c_str(), &status) == 0;
     std::string stamp = fmt::format("{} {} {}.{}", status.st_ino, status.st_size, status.st_ctim.tv_sec,
                                     status.st_ctim.tv_nsec);

@@ -75,7 +75,7 @@ Sources find_saved_files(const std::string& trial_directory, const std::string& 
 std::string create_own_versions(const std::string& trial_directory, const std::string& project) {
   std::string own = own_versions_of(trial_directory);
   auto device_of = [](const std::string& path) {
-    struct stat status {};
+    struct stat status{};
     return ::stat(path.c_str(), &status) == 0 ? status.st_dev : 0;
   };
   std::error_code error;

@@ -21,7 +21,7 @@ std::int64_t modification_time_of(const struct stat& status) {
 // Creates the file if necessary, and returns its modification time.
 std::int64_t time_of_marker(const std::string& path) {
   ::mknod(path.c_str(), S_IFREG | S_IRUSR, 0);
-  struct stat status {};
+  struct stat status{};
   ::stat(path.c_str(), &status);
   return modification_time_of(status);
 }
@@ -48,7 +48,7 @@ void FunctionObserver::claim(const std::string& entry, std::uint32_t writer) con
 
 void FunctionObserver::add(const std::string& given, Use use) {
   namespace fs = std::filesystem;
-  struct stat file {};
+  struct stat file{};
   bool exists = ::stat(given.c_str(), &file) == 0;
   if (exists ? !S_ISREG(file.st_mode) : use == Use::read) return;
   if (use == Use::read && modification_time_of(file) < sweep_began_) return;
@@ -69,7 +69,7 @@ void FunctionObserver::add(const std::string& given, Use use) {
   if (writer == trial_) return;
   // A native library has written a file that has changed since its entry. Its first reader counts as its
   // writer, unless another trial has used the path while this one was running.
-  struct stat claimed {};
+  struct stat claimed{};
   bool is_claimed = ::lstat(entry.c_str(), &claimed) == 0;
   bool is_recent = modification_time_of(file) >= began_;
   std::string name = path.starts_with(project + "/") ? path.substr(project.size() + 1) : path;

@@ -55,8 +55,7 @@ inline at::Tensor to_torch(const Tensor& tensor) {
                         : at::Device(at::kCUDA, static_cast<at::DeviceIndex>(device.index)));
     // libtorch may keep a tensor without elements at no address.
     if (tensor.numel() == 0) return at::empty(shape, options);
-    return at::from_blob(
-        tensor.data(), shape, strides, [owner = tensor](void*) {}, options);
+    return at::from_blob(tensor.data(), shape, strides, [owner = tensor](void*) {}, options);
   }
   throw WrongDType(tensor.describe() + ": libtorch does not support this dtype; convert to a signed dtype");
 }

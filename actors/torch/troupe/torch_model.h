@@ -73,8 +73,7 @@ class TorchModel : public Model {
   // For Trainer::run().
   template <class M>
   static constexpr bool kSupportsTorchEngine = requires {
-    requires std::is_same_v < decltype(&M::parameters), std::vector<Parameter>(TorchModel::*)
-    () > ;
+    requires std::is_same_v<decltype(&M::parameters), std::vector<Parameter> (TorchModel::*)()>;
     requires std::is_same_v<decltype(&M::parameters_changed), void (TorchModel::*)()>;
     requires std::is_same_v<decltype(&M::gradients),
                             double (TorchModel::*)(const Batch&, const std::vector<Tensor>&)>;

@@ -19,7 +19,7 @@ constexpr auto kChunkElements = static_cast<std::int64_t>(kChunk);
 
 // Keeps the ranks that have the most common checksum, and sets `has_tie` if there is no such checksum.
 RankList keep_majority(const std::vector<RankShards>& rank_shards, RankList ranks,
-                       std::uint64_t detail::Checksums::*checksum, bool breaks_ties, bool& has_tie) {
+                       std::uint64_t detail::Checksums::* checksum, bool breaks_ties, bool& has_tie) {
   std::vector<Vote> votes;
   for (std::uint32_t rank : ranks)
     votes.push_back({rank_shards[rank].cursor.step, rank_shards[rank].checksums.*checksum});

@@ -24,8 +24,10 @@ using Nth = std::tuple_element_t<I, typename MethodTraits<decltype(M)>::Argument
 template <auto M>
 inline constexpr std::size_t arity = MethodTraits<decltype(M)>::arity;
 
-template <class T, bool HasElements = requires { typename T::value_type; }
-> struct Element { using type = struct None; };
+template <class T, bool HasElements = requires { typename T::value_type; }>
+struct Element {
+  using type = struct None;
+};
 template <class T>
 struct Element<T, true> {
   using type = typename T::value_type;
@@ -37,10 +39,10 @@ class Braced {
  public:
   Braced() = default;
   template <class E = typename Element<P>::type>
-  requires std::is_constructible_v<P, std::initializer_list<E>> Braced(std::initializer_list<E> elements)
-      : value(elements) {}
+    requires std::is_constructible_v<P, std::initializer_list<E>>
+  Braced(std::initializer_list<E> elements) : value(elements) {}
   template <class... U>
-  requires requires { P{std::declval<U>()...}; }
+    requires requires { P{std::declval<U>()...}; }
   Braced(U&&... parts) : value{std::forward<U>(parts)...} {}
 
   P value{};
@@ -115,12 +117,11 @@ auto when_there(Turn turn, Options options, F f, A&&... arguments) {
   };
   // Later calls wait for this one, so it is sent even while the caller's method is still running.
   DuringMethods during_methods(!std::is_same_v<Turn, NoTurn> &&
-                               ((is_waited<A> || shares_nothing<std::decay_t<A>>)&&...));
+                               ((is_waited<A> || shares_nothing<std::decay_t<A>>) && ...));
   auto futures = std::tuple_cat(future_of_turn(turn), taken(std::forward<A>(arguments))...);
   auto plain = [&]<std::size_t... I>(std::index_sequence<I...>) {
     return std::make_tuple(keep(std::integral_constant<std::size_t, I>{}, std::forward<A>(arguments))...);
-  }
-  (std::index_sequence_for<A...>{});
+  }(std::index_sequence_for<A...>{});
   auto all = std::apply([](auto&... future) { return when_all(std::move(future)...); }, futures);
   std::int64_t limit = options.timeout().count() > 0 ? limit_after(options.timeout()) : 0;
   fail_at(*all.state(), limit);
@@ -138,8 +139,7 @@ auto when_there(Turn turn, Options options, F f, A&&... arguments) {
     };
     return [&]<std::size_t... I>(std::index_sequence<I...>) {
       return f(options, value(std::integral_constant<std::size_t, I>{}, std::type_identity<A>{})...);
-    }
-    (std::index_sequence_for<A...>{});
+    }(std::index_sequence_for<A...>{});
   });
   if (may_hold_objects<Result>()) fail_at(*result.state(), limit);
   return result;

@@ -45,8 +45,9 @@ namespace detail {
 // Whether a parameter takes an argument as a function's would: without an explicit conversion. Strings are
 // made of all that is read like one.
 template <class P, class A>
-concept takes_one = std::is_convertible_v<A, std::decay_t<P>> ||
-    (std::is_same_v<std::decay_t<P>, std::string>&& std::is_convertible_v<A, std::string_view>);
+concept takes_one =
+    std::is_convertible_v<A, std::decay_t<P>> ||
+    (std::is_same_v<std::decay_t<P>, std::string> && std::is_convertible_v<A, std::string_view>);
 
 template <class T>
 inline constexpr bool is_object_reference = false;
@@ -75,8 +76,9 @@ constexpr bool check_arguments(std::tuple<P...>*) {
   else if constexpr ((takes_one<P, A> && ...))
     return true;
   else
-    return []<std::size_t... I>(std::index_sequence<I...>) { return (check_argument<I + 1, P, A>() && ...); }
-  (std::index_sequence_for<A...>());
+    return []<std::size_t... I>(std::index_sequence<I...>) {
+      return (check_argument<I + 1, P, A>() && ...);
+    }(std::index_sequence_for<A...>());
 }
 
 template <class Base, class Derived>

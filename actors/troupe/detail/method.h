@@ -36,7 +36,7 @@ struct MethodShape {
   using Parameters = std::tuple<A...>;
   using Arguments = std::tuple<std::decay_t<A>...>;
   static constexpr std::size_t arity = sizeof...(A);
-  static_assert(((!std::is_lvalue_reference_v<A> || std::is_const_v<std::remove_reference_t<A>>)&&...),
+  static_assert(((!std::is_lvalue_reference_v<A> || std::is_const_v<std::remove_reference_t<A>>) && ...),
                 "a method of an actor cannot take a parameter by non-const reference: the caller may be in "
                 "another process");
   static_assert((is_no_pointer<std::decay_t<A>>() && ...));
@@ -55,9 +55,9 @@ struct MethodTraits<R (C::*)(A...)> : Method<true, R, C, A...> {};
 template <class R, class C, class... A>
 struct MethodTraits<R (C::*)(A...) noexcept> : Method<true, R, C, A...> {};
 template <class R, class C, class... A>
-struct MethodTraits<R (C::*)(A...)&> : Method<true, R, C, A...> {};
+struct MethodTraits<R (C::*)(A...) &> : Method<true, R, C, A...> {};
 template <class R, class C, class... A>
-struct MethodTraits<R (C::*)(A...)& noexcept> : Method<true, R, C, A...> {};
+struct MethodTraits<R (C::*)(A...) & noexcept> : Method<true, R, C, A...> {};
 template <class R, class C, class... A>
 struct MethodTraits<R (C::*)(A...) volatile> : Method<true, R, C, A...> {};
 template <class R, class C, class... A>
@@ -65,7 +65,7 @@ struct MethodTraits<R (C::*)(A...) volatile noexcept> : Method<true, R, C, A...>
 template <class R, class C, class... A>
 struct MethodTraits<R (C::*)(A...) volatile&> : Method<true, R, C, A...> {};
 template <class R, class C, class... A>
-struct MethodTraits<R (C::*)(A...) volatile& noexcept> : Method<true, R, C, A...> {};
+struct MethodTraits<R (C::*)(A...) volatile & noexcept> : Method<true, R, C, A...> {};
 template <class R, class C, class... A>
 struct MethodTraits<R (C::*)(A...) const> : Method<false, R, C, A...> {};
 template <class R, class C, class... A>
@@ -73,7 +73,7 @@ struct MethodTraits<R (C::*)(A...) const noexcept> : Method<false, R, C, A...> {
 template <class R, class C, class... A>
 struct MethodTraits<R (C::*)(A...) const&> : Method<false, R, C, A...> {};
 template <class R, class C, class... A>
-struct MethodTraits<R (C::*)(A...) const& noexcept> : Method<false, R, C, A...> {};
+struct MethodTraits<R (C::*)(A...) const & noexcept> : Method<false, R, C, A...> {};
 template <class R, class C, class... A>
 struct MethodTraits<R (C::*)(A...) const volatile> : Method<false, R, C, A...> {};
 template <class R, class C, class... A>
@@ -81,7 +81,7 @@ struct MethodTraits<R (C::*)(A...) const volatile noexcept> : Method<false, R, C
 template <class R, class C, class... A>
 struct MethodTraits<R (C::*)(A...) const volatile&> : Method<false, R, C, A...> {};
 template <class R, class C, class... A>
-struct MethodTraits<R (C::*)(A...) const volatile& noexcept> : Method<false, R, C, A...> {};
+struct MethodTraits<R (C::*)(A...) const volatile & noexcept> : Method<false, R, C, A...> {};
 template <class R, class C, class... A>
 struct MethodTraits<R (C::*)(A...) &&> {
   static_assert(sizeof(C) == 0,
@@ -94,7 +94,7 @@ struct MethodTraits<R (*)(A...)> : Method<true, R, void, A...> {};
 template <class R, class... A>
 struct MethodTraits<R (*)(A...) noexcept> : Method<true, R, void, A...> {};
 template <class F>
-requires requires { &F::operator(); }
+  requires requires { &F::operator(); }
 struct MethodTraits<F> : MethodTraits<decltype(&F::operator())> {};
 
 // What a caller gets: Future<R> for R, Future<R>, Task<R>; Stream<T> for Generator<T>.
@@ -139,14 +139,14 @@ template <class Tuple>
 Tuple decode_tuple(Reader& from) {
   return [&]<std::size_t... I>(std::index_sequence<I...>) {
     return Tuple{decode_one<std::tuple_element_t<I, Tuple>>(from)...};  // braces: in order
-  }
-  (std::make_index_sequence<std::tuple_size_v<Tuple>>{});
+  }(std::make_index_sequence<std::tuple_size_v<Tuple>>{});
 }
 
 template <class Tuple>
 void encode_tuple(Writer& to, const Tuple& values) {
-  [&]<std::size_t... I>(std::index_sequence<I...>) { (codec_internal::write(to, std::get<I>(values)), ...); }
-  (std::make_index_sequence<std::tuple_size_v<Tuple>>{});
+  [&]<std::size_t... I>(std::index_sequence<I...>) {
+    (codec_internal::write(to, std::get<I>(values)), ...);
+  }(std::make_index_sequence<std::tuple_size_v<Tuple>>{});
 }
 
 struct Functions {};  // Takes the role that the class has for a method.
@@ -175,7 +175,7 @@ class MethodInvocation : public Invocation {
     Outside outside;  // a coroutine method only makes its frame here
     if constexpr (std::is_same_v<T, Functions>)
       if (this->has_object_arguments) await_object_arguments(*this);
-    auto call = [&]<std::size_t... I>(std::index_sequence<I...>)->decltype(auto) {
+    auto call = [&]<std::size_t... I>(std::index_sequence<I...>) -> decltype(auto) {
       if constexpr (std::is_member_function_pointer_v<decltype(M)>) {
         // The method may be a base class's.
         auto* self = static_cast<typename Traits::Class*>(static_cast<T*>(object));

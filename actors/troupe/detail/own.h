@@ -101,8 +101,8 @@ class SharingParts {
     if (value) visit(*value);
   }
   template <class T>
-  requires(!std::is_polymorphic_v<T> && std::is_default_constructible_v<T> &&
-           std::is_move_assignable_v<T>) void visit_parts(std::unique_ptr<T>& value) {
+    requires(!std::is_polymorphic_v<T> && std::is_default_constructible_v<T> && std::is_move_assignable_v<T>)
+  void visit_parts(std::unique_ptr<T>& value) {
     if (value) visit(*value);
   }
   template <class A, class B>

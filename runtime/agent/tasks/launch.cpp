@@ -97,7 +97,7 @@ Result<UniqueFd> store_launch(const Launch& launch) {
 }
 
 Result<Launch> load_launch(int file) {
-  struct stat info {};
+  struct stat info{};
   if (::fstat(file, &info) != 0) return system_error(errno, "cannot read the command");
   std::string bytes(static_cast<std::size_t>(info.st_size), '\0');
   if (::pread(file, bytes.data(), bytes.size(), 0) != info.st_size)

@@ -43,8 +43,8 @@ struct Launch {
   std::string workdir;
   std::string tree;
   std::string temporary_directory;  // See TaskId.
-  std::string tree_parent;  // It gets kWorkDirectory, the copy of the tree.
-  std::vector<int> cpus;    // The command's affinity, or empty.
+  std::string tree_parent;          // It gets kWorkDirectory, the copy of the tree.
+  std::vector<int> cpus;            // The command's affinity, or empty.
   bool has_gpus = false;
   std::string requirements;
   std::string image;

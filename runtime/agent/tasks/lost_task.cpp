@@ -43,7 +43,7 @@ bool kill_marked_processes(const TaskId& id) {
 // The task's owner is not recorded, so this looks in the directory of each user.
 // A user controls the contents of `path`, so they are removed with the rights of the user who owns `owned`.
 void remove_as_owner_of(const std::string& owned, const std::string& path) {
-  struct stat info {};
+  struct stat info{};
   if (::lstat(owned.c_str(), &info) != 0) return;
   std::optional<Account> account;
   if (info.st_uid != ::geteuid()) account = Account{info.st_uid, info.st_gid, {}};

@@ -160,7 +160,7 @@ void send_request(int control, std::string_view verb, std::int64_t number) {
 
 Result<UniqueFd> lock_file(const std::string& path, LockMode mode) {
   UniqueFd file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
-  struct flock lock {};
+  struct flock lock{};
   lock.l_type = mode == LockMode::shared ? F_RDLCK : F_WRLCK;
   if (file && ::fcntl(file.get(), F_OFD_SETLK, &lock) == 0) return file;
   int number = errno;
@@ -170,7 +170,7 @@ Result<UniqueFd> lock_file(const std::string& path, LockMode mode) {
 }
 
 bool is_locked(int file) {
-  struct flock lock {};
+  struct flock lock{};
   lock.l_type = F_WRLCK;
   return ::fcntl(file, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
 }

@@ -117,11 +117,8 @@ void held_calls() {
 void busy_caller() {
   auto log = troupe::spawn<Log>();
   auto busy = troupe::spawn<Planner>().call<&Planner::report_while_busy>(log);
-  eventually(
-      [&] {
-        return log.call<&Log::values>().get() == std::vector{1, 2};
-      },
-      "the calls of a busy method arrive");
+  eventually([&] { return log.call<&Log::values>().get() == std::vector{1, 2}; },
+             "the calls of a busy method arrive");
   open_gate("reported");
   busy.get();
 }

@@ -126,7 +126,7 @@ TEST_F(RedisStoreTest, KeepsWhatItAcknowledged) {
 }
 
 TEST_F(RedisStoreTest, PrivateToItsUser) {
-  struct stat info {};
+  struct stat info{};
   ASSERT_EQ(stat((directory_ + "/state").c_str(), &info), 0);
   EXPECT_EQ(info.st_mode & 0777, 0700u);
   ASSERT_EQ(stat((directory_ + "/state/redis.conf").c_str(), &info), 0);

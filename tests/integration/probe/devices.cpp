@@ -227,10 +227,9 @@ void device_errors() {
               ErrorKind::device_memory_exceeded,
           "more than the card has");
     check(failure_of([&] { troupe::put(on_gpu(1, 1)); }).kind == ErrorKind::wrong_device, "put");
-    check(failure_of([&] {
-            troupe::put(Batch{"b", {on_gpu(1, 1)}, {}});
-          }).kind == ErrorKind::invalid_argument,
-          "put of a struct");
+    check(
+        failure_of([&] { troupe::put(Batch{"b", {on_gpu(1, 1)}, {}}); }).kind == ErrorKind::invalid_argument,
+        "put of a struct");
     // Memory that the driver does not export travels as elements.
     emulator().fail_next(gpu_emulator::Call::export_memory, 1);
     check(first.call<&Gpu::sum>(on_gpu(100, 5)).get() == 500, "not exported: copied");

@@ -35,7 +35,7 @@ struct Board {
     changed.wait(lock, f);
   }
   template <class T>
-  T get(T Board::*what) {
+  T get(T Board::* what) {
     std::lock_guard lock(mutex);
     return this->*what;
   }

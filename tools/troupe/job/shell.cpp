@@ -31,8 +31,7 @@ int run_shell(const App& app, const ShellOptions& options) {
   jobs::PreparedJob job{jobs::make_job_spec(wanted), wanted.uploads};
   jobs::JobSession session(options.head);
   job.spec.interactive = true;
-  return run_in_allocation(
-      session, [&] { return jobs::submit_job(session, job).id; }, std::move(request));
+  return run_in_allocation(session, [&] { return jobs::submit_job(session, job).id; }, std::move(request));
 }
 
 }  // namespace

@@ -233,8 +233,7 @@ int run_srun_outside_job(const Words& words) {
       session, jobs::resolve_batch_script("#!/bin/sh\n", {line.operands().front()}, allocation));
   job.spec.output.clear();
   job.spec.interactive = true;
-  return run_in_allocation(
-      session, [&] { return submit_if_feasible(session, job); }, std::move(request));
+  return run_in_allocation(session, [&] { return submit_if_feasible(session, job); }, std::move(request));
 }
 
 }  // namespace troupe::tools::slurm_commands

@@ -51,7 +51,7 @@ class SlotFile {
   }
 
   int change(int command, short type, off_t byte) {
-    struct flock lock {};
+    struct flock lock{};
     lock.l_type = type;
     lock.l_start = byte;
     lock.l_len = 1;

@@ -21,7 +21,7 @@ void find_hidden_rename(NewFile& slot, int descriptor) {
   KeepErrno kept;
   slot.descriptor_plus_one = 0;
   Text name;
-  struct stat status {};
+  struct stat status{};
   if (::syscall(SYS_fcntl, descriptor, F_GETSIG) != kNewFileMark || get_status(slot.path, status) ||
       !name.read_name(descriptor) || std::strcmp(last_component(name.get()), last_component(slot.path)) == 0)
     return;
@@ -44,7 +44,7 @@ void before_read(int descriptor) {
 // HDF5 locks every file that it writes, but only to refuse a second writer.
 void before_exclusive_lock(int descriptor, void* caller) {
   KeepErrno kept;
-  struct stat status {};
+  struct stat status{};
   Dl_info calling{};
   if (trial_observer().count >= kFirstPattern && ::syscall(SYS_fstat, descriptor, &status) == 0 &&
       status.st_size == 0 &&

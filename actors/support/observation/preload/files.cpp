@@ -39,7 +39,7 @@ auto open_file(int directory, const char* path, int flags, Open open) {
   File file(directory, path, (flags & (O_NOFOLLOW | O_EXCL)) != 0 ? Links::keep_last : Links::follow);
   if (!file.is_observed()) return open(file.given());
   Text own;
-  struct stat status {};
+  struct stat status{};
   int earlier_errno = errno;
   bool writes = (flags & O_ACCMODE) != O_RDONLY && (flags & O_DIRECTORY) == 0;
   bool existed = ::syscall(SYS_newfstatat, directory, file.given(), &status, 0) == 0;
@@ -88,7 +88,7 @@ auto examine_file(const File& file, Examine examine) {
   KeepErrno kept;
   log_search(file, result >= 0);
   if (result >= 0 && !uses_own) note_found(file);
-  struct stat status {};
+  struct stat status{};
   if (result >= 0 && (ends_with(file.path(), ".py") || ends_with(file.path(), ".so")) &&
       get_status(file.path(), status) && S_ISREG(status.st_mode))
     file.log(Event::read, version_of(status));
@@ -146,7 +146,7 @@ int rename_file(int from_at, const char* from_path, int at, const char* path, un
   File from(from_at, from_path, Links::keep_last);
   File to(at, path, Links::keep_last);
   if (!from.is_observed() && !to.is_observed()) return rename(from.given(), to.given());
-  struct stat status {};
+  struct stat status{};
   note_removal(from);
   bool existed = get_status(to.path(), status, AT_SYMLINK_NOFOLLOW);
   int result = (from.is_in_trial() || to.is_in_trial()) && prepare_rename(from, to, flags)

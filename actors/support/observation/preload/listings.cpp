@@ -67,7 +67,7 @@ bool has_entry(DIR* directory, const char* name, struct stat& status) {
 
 // Programs signal each other through empty files.
 bool is_marker(DIR* directory, const char* name) {
-  struct stat status {};
+  struct stat status{};
   return has_entry(directory, name, status) && S_ISREG(status.st_mode) && status.st_size == 0;
 }
 
@@ -76,7 +76,7 @@ dirent64* read_entry(DIR* shared, Read read) {
   Listing* listing = listing_of(shared);
   if (listing == nullptr) return read(shared);
   KeepErrno kept;
-  struct stat status {};
+  struct stat status{};
   auto hash_of_entry = [&](const dirent64* entry) {
     return hash_of(entry->d_name, hash_of("/", listing->hash));
   };

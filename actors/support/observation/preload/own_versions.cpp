@@ -25,7 +25,7 @@ bool is_writable(const char* path) { return ::syscall(SYS_faccessat, AT_FDCWD, p
 
 // Regular files and symbolic links can have versions.
 bool is_file(const char* path) {
-  struct stat status {};
+  struct stat status{};
   return get_status(path, status, AT_SYMLINK_NOFOLLOW) &&
          (S_ISREG(status.st_mode) || S_ISLNK(status.st_mode));
 }
@@ -102,7 +102,7 @@ bool prepare_truncation(const char* path, const struct stat* shared, Text& own) 
 
 // Gives the descriptor another file, with the same flags.
 bool reopen(int descriptor, const char* path, int more_flags) {
-  struct stat status {};
+  struct stat status{};
   ::syscall(SYS_fstat, descriptor, &status);
   long other =
       ::syscall(SYS_openat, AT_FDCWD, path,
@@ -136,7 +136,7 @@ void claim_tree(Text& path) {
 }  // namespace
 
 bool is_same_file(const char* first, const char* second, int flags) {
-  struct stat status {};
+  struct stat status{};
   if (!get_status(first, status, flags)) return false;
   ino_t inode = status.st_ino;
   return get_status(second, status, flags) && status.st_ino == inode;
@@ -144,7 +144,7 @@ bool is_same_file(const char* first, const char* second, int flags) {
 
 long other_writer_of(const char* path) {
   Writers writers = writers_of(hash_of(path));
-  struct stat status {};
+  struct stat status{};
   if (writers.updater != Writers::kNone) get_status(path, status);
   unsigned long long writer = writers.of_version(version_of(status));
   return writer == own_number() ? -1 : static_cast<long>(writer);
@@ -170,7 +170,7 @@ void note_found(const File& file) {
 }
 
 void note_removal(const File& file) {
-  struct stat status {};
+  struct stat status{};
   if (file.is_in_trial() && get_status(file.path(), status, AT_SYMLINK_NOFOLLOW) && S_ISDIR(status.st_mode))
     ::syscall(SYS_mknodat, AT_FDCWD, Entry(file.path()).add(kRemovedSuffix).get(), S_IFREG | S_IRUSR, 0);
 }
@@ -179,7 +179,7 @@ bool is_removed_by_trial(unsigned long long hash) { return exists(Entry(hash).ad
 
 bool find_own_version(const File& file, Text& own) {
   KeepErrno kept;
-  struct stat status {};
+  struct stat status{};
   if (!file.is_in_trial() ||
       !get_status(own.add(setting(kOwnFiles)).add(file.path()).get(), status, AT_SYMLINK_NOFOLLOW))
     return false;
@@ -293,7 +293,7 @@ void adopt_renamed(const File& from, const File& to) {
 }
 
 bool prepare_rename(const File& from, const File& to, unsigned flags) {
-  struct stat status {};
+  struct stat status{};
   Text own;
   bool is_free =
       !get_status(to.path(), status, AT_SYMLINK_NOFOLLOW) || (flags == 0 && !S_ISDIR(status.st_mode));
@@ -312,7 +312,7 @@ bool prepare_rename(const File& from, const File& to, unsigned flags) {
 }
 
 void finish_rename(const File& from, const File& to) {
-  struct stat status {};
+  struct stat status{};
   if (std::strcmp(from.path(), to.path()) == 0) return;
   if (to.is_in_trial() && get_status(to.path(), status, AT_SYMLINK_NOFOLLOW) && S_ISDIR(status.st_mode)) {
     OwnPath path(to.path());

@@ -150,8 +150,8 @@ class ModelState {
  private:
   struct Location {
     std::size_t index = 0;  // Of a weight or of a buffer.
-    at::Tensor Bucket::*in_bucket = nullptr;
-    at::Tensor ModelState::*on_host = nullptr;
+    at::Tensor Bucket::* in_bucket = nullptr;
+    at::Tensor ModelState::* on_host = nullptr;
   };
 
   static std::vector<Weight> list_weights(torch::nn::Module& module, const std::vector<ModulePointer>& blocks,
@@ -182,7 +182,7 @@ class ModelState {
 
   void describe() {
     auto add_weights = [&](std::size_t begin, std::size_t end, TensorRole role, const std::string& prefix,
-                           at::Tensor Bucket::*member) {
+                           at::Tensor Bucket::* member) {
       for (std::size_t i = begin; i < end; ++i) {
         const Weight& weight = weights[i];
         tensors_.push_back({prefix + weight.name(), weight.full_shape, dtype_for(weight.master_type), role,

@@ -48,7 +48,7 @@ TEST(TokenTest, RefusesWhatIsNoToken) {
 TEST_F(TokenFileTest, StoresPrivatelyAndOnce) {
   auto token = Token::random();
   ASSERT_TRUE(store_token(path_, *token));
-  struct stat status {};
+  struct stat status{};
   ASSERT_EQ(::stat(path_.c_str(), &status), 0);
   EXPECT_EQ(status.st_mode & 0777, 0600u);
   auto loaded = load_token(path_);

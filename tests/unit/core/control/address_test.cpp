@@ -54,7 +54,7 @@ TEST(Address, UnixSocketsArePrivateAndReplaceStaleFiles) {
   {
     auto listening = listen_on(address, bound);
     ASSERT_TRUE(listening);
-    struct stat info {};
+    struct stat info{};
     ASSERT_EQ(::stat(address.path.c_str(), &info), 0);
     EXPECT_EQ(info.st_mode & 0777, 0600u);
     auto taken = listen_on(address, bound);

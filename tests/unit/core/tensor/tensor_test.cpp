@@ -146,9 +146,7 @@ TEST(Tensor, Reshape) {
   Tensor copy = t.transpose().reshape({12});
   EXPECT_NE(copy.data(), t.data());
   EXPECT_EQ(copy.span<float>()[1], 6);
-  EXPECT_NE(thrown<WrongShape>([&] {
-              t.reshape({5, -1});
-            }).find("number of elements differs"),
+  EXPECT_NE(thrown<WrongShape>([&] { t.reshape({5, -1}); }).find("number of elements differs"),
             std::string::npos);
   EXPECT_THROW(t.reshape({-1, -1}), WrongShape);
 }

@@ -144,7 +144,9 @@ TEST_F(HeadServerTest, AJobEndsWithItsDriversConnection) {
       resolve(*driver, actor_of(driver->process, 1));  // a parked call must not keep the session alive
   settle();
   JobId job = driver->job;
-  { auto gone = kj::mv(driver); }
+  {
+    auto gone = kj::mv(driver);
+  }
   settle();
   EXPECT_TRUE(head_->core().job(job)->ended);
   EXPECT_EQ(node->log.calls.back(), "endJob 1");
@@ -196,7 +198,9 @@ TEST_F(HeadServerTest, AJobsEndIsToldOnceItIsDurable) {
   auto driver = opened();
   JobId job = driver->job;
   store_.hold();
-  { auto gone = kj::mv(driver); }
+  {
+    auto gone = kj::mv(driver);
+  }
   settle();
   auto again = kj::heap<Driver>(head_->bootstrap());
   auto opening = open(*again, job);
@@ -217,7 +221,9 @@ TEST_F(HeadServerTest, ANodeIsLostWithItsConnectionAndItsActorsMoveOn) {
   settle();
   report_alive(*first, first->log.placed).wait(scope_);
   auto second = joined("n2", 4);
-  { auto gone = kj::mv(first); }
+  {
+    auto gone = kj::mv(first);
+  }
   settle();
   ASSERT_EQ(second->log.placed.size(), 1u);
   EXPECT_EQ(second->log.placed[0].incarnation, 2u);

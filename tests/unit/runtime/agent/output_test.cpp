@@ -77,7 +77,9 @@ TEST_F(LogFileTest, TailOfOneProcess) {
 }
 
 TEST_F(LogFileTest, ContinuesAfterARestartAndSurvivesALineLongerThanTheFile) {
-  { LogFile(path_, 100, 2).append("p ", "first"); }
+  {
+    LogFile(path_, 100, 2).append("p ", "first");
+  }
   LogFile file(path_, 100, 2);
   file.append("p ", std::string(500, 'x'));
   file.append("p ", "last");

@@ -20,7 +20,7 @@ class EmulatedGpus : public testing::Test {
 
   static DeviceDriver& driver() { return *device_driver(); }
   // How much a counter has changed during this test, once the background thread has caught up.
-  std::int64_t change_of(std::int64_t gpu_emulator::Counters::*counter) const {
+  std::int64_t change_of(std::int64_t gpu_emulator::Counters::* counter) const {
     wait_for_background(std::chrono::seconds(60));
     return emulator().counters().*counter - before_.*counter;
   }

@@ -65,7 +65,9 @@ TEST_F(PinnedBuffers, IsBoundedAndWaitsToTheLimit) {
 
 TEST_F(PinnedBuffers, IdleBuffersGoBack) {
   PinnedPool pool(driver(), {64 << 20, 30ms});
-  { auto buffer = pool.take(1, in(1s)); }
+  {
+    auto buffer = pool.take(1, in(1s));
+  }
   EXPECT_TRUE(eventually([&] { return change_of(&Counters::host_allocations) == 0; }));
   EXPECT_EQ(pool.use().idle, 0u);
 }

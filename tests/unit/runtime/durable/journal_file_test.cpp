@@ -104,7 +104,7 @@ TEST_F(JournalFileTest, SmallBlocksGrowTheFileOncePerPage) {
 TEST_F(JournalFileTest, IsPrivate) {
   three_blocks();
   for (const char* name : {"", "/lock", "/journal"}) {
-    struct stat info {};
+    struct stat info{};
     ASSERT_EQ(::stat((folder_ + name).c_str(), &info), 0);
     EXPECT_EQ(info.st_mode & 077, 0u) << name;
   }

@@ -21,8 +21,7 @@ TEST(GroupDescriptors, AWokenRankChecksOnceAndSleepsAgain) {
   UniqueFd wake(::eventfd(1, EFD_NONBLOCK | EFD_CLOEXEC));
   std::int64_t until = steady_ns() + 200'000'000;
   int checks = 0;
-  auto made = sockets.connect(
-      {"", ""}, wake.get(), [&] { return until; }, [&] { return ++checks < 0; });
+  auto made = sockets.connect({"", ""}, wake.get(), [&] { return until; }, [&] { return ++checks < 0; });
   EXPECT_EQ(made.missing, std::vector<int>{1});
   EXPECT_LT(checks, 20);
 }

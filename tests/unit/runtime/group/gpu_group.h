@@ -17,8 +17,7 @@ class GpuGroup : public testing::Test {
   static void run_on_gpus(int size, const std::function<void(Communicator&)>& body) {
     CommunicatorOptions options;
     options.device = Device::cuda(0);
-    run_ranks(
-        size, [&](Rank rank) { body(rank.communicator()); }, options);
+    run_ranks(size, [&](Rank rank) { body(rank.communicator()); }, options);
     EXPECT_TRUE(becomes_true([] { return !gpu_groups_are_closing(); }));
   }
 

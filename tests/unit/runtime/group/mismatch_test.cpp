@@ -23,9 +23,7 @@ struct Wrong {
 const std::vector<Wrong>& table() {
   static const std::vector<Wrong> wrong = {
       {"shape",
-       [](Rank g) {
-         return g.all_reduce(floats(g.rank() == 1 ? Dims{3, 2} : Dims{2, 3}), ReduceOp::sum);
-       },
+       [](Rank g) { return g.all_reduce(floats(g.rank() == 1 ? Dims{3, 2} : Dims{2, 3}), ReduceOp::sum); },
        {"rank 1 called", "[3, 2]", "[2, 3]"}},
       {"size",
        [](Rank g) { return g.all_reduce(floats({g.rank() == 1 ? 7 : 8}), ReduceOp::sum); },

@@ -31,7 +31,7 @@ class ArenaTest : public ::testing::Test {
   }
   void TearDown() override { ::munmap(base_, kSize); }
   std::uint64_t made() {
-    struct stat info {};
+    struct stat info{};
     ::fstat(arena_.get(), &info);
     return static_cast<std::uint64_t>(info.st_blocks) * 512;
   }
@@ -75,7 +75,9 @@ TEST_F(ArenaTest, ItEndsWhenItIsDroppedInTheMidst) {
     if (round % 2 == 0) wait_for(4 << 20);
   }
   EXPECT_EQ(children_of_this_process(), before);
-  { Populate populate(arena_.get(), kSize, std::chrono::hours(1), tell()); }
+  {
+    Populate populate(arena_.get(), kSize, std::chrono::hours(1), tell());
+  }
 }
 
 TEST_F(ArenaTest, ItStopsWhenMemoryRunsShort) {

@@ -77,7 +77,7 @@ TEST(ObjectTable, IsLeftWithWhatIsRead) {
   EXPECT_EQ(bytes[2 << 20], std::byte{2});
   EXPECT_EQ(bytes[(2 << 20) + 999], std::byte{2});
   EXPECT_EQ(bytes[3 << 20], std::byte{0});
-  struct stat status {};
+  struct stat status{};
   ASSERT_EQ(::fstat(table.fds().arena.get(), &status), 0);
   EXPECT_LT(status.st_blocks * 512, 2 << 20);
 }
