@@ -20,14 +20,26 @@ def main() -> int:
             env.pop(name, None)
 
         def nodes() -> int:
-            done = subprocess.run(["troupe", "list", "nodes", "--json"], env=env, check=True, capture_output=True, text=True)
+            done = subprocess.run(
+                ["troupe", "list", "nodes", "--json"], env=env, check=True, capture_output=True, text=True
+            )
             return sum(node["alive"] for node in json.loads(done.stdout))
 
-        head = subprocess.Popen(["troupe", "head", "--autoscale", str(HERE / "fleet.yaml")], env=env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+        head = subprocess.Popen(
+            ["troupe", "head", "--autoscale", str(HERE / "fleet.yaml")],
+            env=env,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+            text=True,
+        )
         assert head.stdout is not None
         head.stdout.readline()  # wait until the head is listening
         seen = [nodes()]
-        sweep = subprocess.Popen(["troupe", "sweep", "run", str(HERE / "sweep.yaml"), "--out", f"{directory}/out"], env=env, stdout=subprocess.DEVNULL)
+        sweep = subprocess.Popen(
+            ["troupe", "sweep", "run", str(HERE / "sweep.yaml"), "--out", f"{directory}/out"],
+            env=env,
+            stdout=subprocess.DEVNULL,
+        )
         while sweep.poll() is None:
             seen.append(nodes())
             time.sleep(0.2)

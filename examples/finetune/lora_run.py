@@ -22,10 +22,18 @@ def absolute(path: str) -> str:
 
 
 def make_parser(description: str | None, lr: float) -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(description=description, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
-    parser.add_argument("model", help="directory, or name on the Hugging Face Hub", type=lambda name: absolute(name) if os.path.isdir(name) else name)
+    parser = argparse.ArgumentParser(
+        description=description, formatter_class=argparse.ArgumentDefaultsHelpFormatter
+    )
+    parser.add_argument(
+        "model",
+        help="directory, or name on the Hugging Face Hub",
+        type=lambda name: absolute(name) if os.path.isdir(name) else name,
+    )
     parser.add_argument("data", help="JSON Lines file", type=absolute)
-    parser.add_argument("output", help="directory for run/, with the checkpoints, and for model/", type=absolute)
+    parser.add_argument(
+        "output", help="directory for run/, with the checkpoints, and for model/", type=absolute
+    )
     parser.add_argument("--steps", type=int, default=40, help="training steps")
     parser.add_argument("--lr", type=float, default=lr, help="peak learning rate")
     parser.add_argument("--batch-size", type=int, default=8, help="records of each rank in a step")
@@ -37,9 +45,18 @@ def make_parser(description: str | None, lr: float) -> argparse.ArgumentParser:
 def trainer_settings(options: Options) -> Options:
     """Returns the arguments of TRL's configuration. ReportCallback copies each checkpoint from `output_dir` to the run."""
     return {
-        "output_dir": tempfile.mkdtemp(), "max_steps": options["steps"], "learning_rate": options["lr"], "per_device_train_batch_size": options["batch_size"],
-        "save_steps": 10, "save_total_limit": 1, "logging_steps": 1, "report_to": [], "disable_tqdm": True,
-        "use_cpu": not options["gpus"], "bf16": bool(options["gpus"]), "gradient_checkpointing": bool(options["gpus"]),
+        "output_dir": tempfile.mkdtemp(),
+        "max_steps": options["steps"],
+        "learning_rate": options["lr"],
+        "per_device_train_batch_size": options["batch_size"],
+        "save_steps": 10,
+        "save_total_limit": 1,
+        "logging_steps": 1,
+        "report_to": [],
+        "disable_tqdm": True,
+        "use_cpu": not options["gpus"],
+        "bf16": bool(options["gpus"]),
+        "gradient_checkpointing": bool(options["gpus"]),
     }
 
 
@@ -50,7 +67,12 @@ def dtype_of(options: Options) -> Any:
 def fit_and_export(loop: Callable[[Options], None], options: Options) -> None:
     """Runs the loop, or resumes it, and merges its last adapter into the unquantized base model, which any engine can serve."""
     scaling = train.ScalingConfig(num_workers=options["ranks"], use_gpu=bool(options["gpus"]))
-    run = train.RunConfig("run", options["output"], failure_config=train.FailureConfig(max_failures=3), checkpoint_config=train.CheckpointConfig(num_to_keep=2))
+    run = train.RunConfig(
+        "run",
+        options["output"],
+        failure_config=train.FailureConfig(max_failures=3),
+        checkpoint_config=train.CheckpointConfig(num_to_keep=2),
+    )
     result = train.TorchTrainer(loop, train_loop_config=options, scaling_config=scaling, run_config=run).fit()
     assert result.checkpoint is not None  # The trainer saves one after its last step.
     adapter, output = Path(result.checkpoint.path, "checkpoint"), Path(options["output"], "model")

@@ -23,7 +23,9 @@ def read_definitions(path: str) -> dict[str, list[str]]:
         for term, subject, paragraph in ENTRY.findall(file.read()):
             words = re.sub(r"[{}]|\(.*?\)", "", paragraph, flags=re.DOTALL).split()
             subject_of[f"{term}: {' '.join(words[:MAX_WORDS])}"] = subject
-    return {subject: sorted(text for text in subject_of if subject_of[text] == subject) for subject in SUBJECTS}
+    return {
+        subject: sorted(text for text in subject_of if subject_of[text] == subject) for subject in SUBJECTS
+    }
 
 
 def main(dictionary: str, output: str) -> None:
@@ -36,7 +38,12 @@ def main(dictionary: str, output: str) -> None:
         with open(Path(output, f"{split}.jsonl"), "w", encoding="utf-8") as file:
             for subject in SUBJECTS * count:
                 turns = {"system": INSTRUCTION, "user": definitions[subject].pop(), "assistant": subject}
-                print(json.dumps({"messages": [{"role": role, "content": text} for role, text in turns.items()]}), file=file)
+                print(
+                    json.dumps(
+                        {"messages": [{"role": role, "content": text} for role, text in turns.items()]}
+                    ),
+                    file=file,
+                )
     write_pairs(Path(output), generator)
 
 
@@ -45,7 +52,9 @@ def write_pairs(output: Path, generator: random.Random) -> None:
     with open(output / "pairs.jsonl", "w", encoding="utf-8") as file:
         for line in (output / "train.jsonl").read_text(encoding="utf-8").splitlines():
             *prompt, chosen = json.loads(line)["messages"]
-            rejected = chosen | {"content": generator.choice([subject for subject in SUBJECTS if subject != chosen["content"]])}
+            rejected = chosen | {
+                "content": generator.choice([subject for subject in SUBJECTS if subject != chosen["content"]])
+            }
             print(json.dumps({"prompt": prompt, "chosen": [chosen], "rejected": [rejected]}), file=file)
 
 

@@ -14,12 +14,18 @@ KILL_AFTER_STEP = 13
 
 
 def listed(kind: str) -> Any:
-    return json.loads(subprocess.run(["troupe", "list", kind, "--json"], check=True, stdout=subprocess.PIPE).stdout)
+    return json.loads(
+        subprocess.run(["troupe", "list", kind, "--json"], check=True, stdout=subprocess.PIPE).stdout
+    )
 
 
 def kill_one_rank(training_file: str) -> None:
     drivers = {job["job"] for job in listed("jobs") if f"troupe-train {training_file}" in job["command"]}
-    rank = next(actor for actor in listed("actors") if actor["job"] in drivers and actor["class"] == "troupe::train::Rank" and actor["phase"] == "alive")
+    rank = next(
+        actor
+        for actor in listed("actors")
+        if actor["job"] in drivers and actor["class"] == "troupe::train::Rank" and actor["phase"] == "alive"
+    )
     print(f"killing the rank {rank['actor']}", flush=True)
     subprocess.run(["troupe", "kill", rank["actor"]], check=True)
 

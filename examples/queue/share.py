@@ -40,7 +40,9 @@ def main() -> int:
         jobs = {job["job"]: job for job in map(json.loads, troupe("job", "list", "--json").splitlines())}
         if all(jobs[number]["ended"] for number in submitted):
             break
-        queues = {view["queue"]: view for view in map(json.loads, troupe("queue", "list", "--json").splitlines())}
+        queues = {
+            view["queue"]: view for view in map(json.loads, troupe("queue", "list", "--json").splitlines())
+        }
         # The weights apply only while both queues have pending work.
         if all(queues[name]["waiting"] for name in samples):
             for name, shares in samples.items():
@@ -54,7 +56,11 @@ def main() -> int:
     used = {name: statistics.median(shares or [0.0]) for name, shares in samples.items()}
     total = sum(used.values())
     for name, share in used.items():
-        print(f"queue {name}: {share / total:.0%} while both queues had pending work" if total else f"queue {name}: never busy")
+        print(
+            f"queue {name}: {share / total:.0%} while both queues had pending work"
+            if total
+            else f"queue {name}: never busy"
+        )
     good = all(jobs[number]["state"] == "succeeded" for number in submitted)
     good = good and 0.6 * total < used["research"] < 0.9 * total
     print("queue: ok" if good else "queue: failed")

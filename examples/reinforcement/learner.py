@@ -30,7 +30,9 @@ class Learner:
         self.weights.data = torch.tensor(target["weights"]).view(64, 7)
         if len(sample) < BATCH:
             return target
-        before, after, action, has_fallen = (torch.tensor([one[key] for one in sample]) for key in ("before", "after", "action", "has_fallen"))
+        before, after, action, has_fallen = (
+            torch.tensor([one[key] for one in sample]) for key in ("before", "after", "action", "has_fallen")
+        )
         goals = REWARD + DISCOUNT * action_values(self.weights.detach(), after).amax(1) * ~has_fallen
         for batch in torch.arange(len(sample)).split(BATCH):
             values = action_values(self.weights, before[batch]).gather(1, action[batch, None])[:, 0]
@@ -42,4 +44,8 @@ class Learner:
 
 if __name__ == "__main__":
     troupe.remote(Learner, name="learner", cpus=0.25, max_restarts=-1).remote()
-    sys.exit(subprocess.run(["reinforcement", sys.argv[1] if len(sys.argv) > 1 else "0", "learner"], check=False).returncode)
+    sys.exit(
+        subprocess.run(
+            ["reinforcement", sys.argv[1] if len(sys.argv) > 1 else "0", "learner"], check=False
+        ).returncode
+    )

@@ -17,7 +17,12 @@ def main() -> None:
         rows = [[int(float(field)) for field in row] for row in csv.reader(file)][TRAINING_ROWS:]
     correct = 0
     for *pixels, label in rows:
-        tensor = {"name": "pixels", "datatype": "FP32", "shape": [1, 64], "data": [pixel / 16 for pixel in pixels]}
+        tensor = {
+            "name": "pixels",
+            "datatype": "FP32",
+            "shape": [1, 64],
+            "data": [pixel / 16 for pixel in pixels],
+        }
         request = urllib.request.Request(f"{address}/infer", json.dumps({"inputs": [tensor]}).encode())
         with urllib.request.urlopen(request) as response:
             scores = json.load(response)["outputs"][0]["data"]

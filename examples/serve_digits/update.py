@@ -1,6 +1,6 @@
 """Performs rolling updates between two versions of the digits model under load, and checks that no request fails.
 
-    troupe run --cpus 4 python3 examples/serve_digits/update.py
+troupe run --cpus 4 python3 examples/serve_digits/update.py
 """
 
 import json
@@ -23,13 +23,17 @@ def push(steps: int) -> str:
     """Trains for `steps` steps, pushes the model, and returns its version number."""
     with tempfile.TemporaryDirectory() as directory:
         file = str(Path(directory) / "digits.model")
-        subprocess.run(["digits", "--steps", str(steps), "--save", file], check=True, stdout=subprocess.DEVNULL)
+        subprocess.run(
+            ["digits", "--steps", str(steps), "--save", file], check=True, stdout=subprocess.DEVNULL
+        )
         return str(json.loads(troupe("model", "push", "digits-update", file, "--json"))["version"])
 
 
 def main() -> int:
     versions = [push(steps) for steps in (100, 400)]
-    address = json.loads(troupe("serve", "deploy", f"digits-update@{versions[0]}", "--port", "0", "--json"))["address"]
+    address = json.loads(troupe("serve", "deploy", f"digits-update@{versions[0]}", "--port", "0", "--json"))[
+        "address"
+    ]
     with Load(address) as load:
         for update in range(1, UPDATES + 1):
             troupe("serve", "deploy", f"digits-update@{versions[update % 2]}")

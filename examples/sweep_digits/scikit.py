@@ -14,7 +14,9 @@ def main() -> None:
     args = parser.parse_args()
 
     pixels, labels = load_digits(return_X_y=True)
-    model = MLPClassifier((args.hidden,), activation=args.activation, learning_rate_init=args.lr, random_state=0)
+    model = MLPClassifier(
+        (args.hidden,), activation=args.activation, learning_rate_init=args.lr, random_state=0
+    )
     for epoch in range(1, 28):
         model.partial_fit(pixels[:899] / 16, labels[:899], classes=range(10))
         print(f"epoch={epoch} accuracy={model.score(pixels[899:] / 16, labels[899:]):.4f}")

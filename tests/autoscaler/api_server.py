@@ -17,25 +17,43 @@ class ApiServer:
     def __init__(self, directory: Path) -> None:
         self.directory, self.admin = directory, secrets.token_hex()
         self.port, etcd, peers = free_ports(3)
-        self.url, self.etcd, self.peers = f"https://127.0.0.1:{self.port}", f"http://127.0.0.1:{etcd}", f"http://127.0.0.1:{peers}"
+        self.url, self.etcd, self.peers = (
+            f"https://127.0.0.1:{self.port}",
+            f"http://127.0.0.1:{etcd}",
+            f"http://127.0.0.1:{peers}",
+        )
         self.ca = directory / "apiserver.crt"
         self.processes: list[subprocess.Popen[bytes]] = []
 
     def start(self) -> None:
         """Starts the servers. Afterward, kubectl and the heads of this process use only this API server."""
-        os.environ.update(KUBECONFIG=str(self.directory / "config"), KUBECACHEDIR=str(self.directory / "cache"), no_proxy="127.0.0.1")
+        os.environ.update(
+            KUBECONFIG=str(self.directory / "config"),
+            KUBECACHEDIR=str(self.directory / "cache"),
+            no_proxy="127.0.0.1",
+        )
         os.environ.update(KUBERNETES_SERVICE_HOST="127.0.0.1", KUBERNETES_SERVICE_PORT=str(self.port))
         config = {
-            "clusters": [{"name": "test", "cluster": {"server": self.url, "certificate-authority": str(self.ca)}}],
+            "clusters": [
+                {"name": "test", "cluster": {"server": self.url, "certificate-authority": str(self.ca)}}
+            ],
             "users": [{"name": "test", "user": {"token": self.admin}}],
             "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
             "current-context": "test",
         }
-        audit = {"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [{"level": "Metadata", "userGroups": ["system:serviceaccounts"]}]}
+        audit = {
+            "apiVersion": "audit.k8s.io/v1",
+            "kind": "Policy",
+            "rules": [{"level": "Metadata", "userGroups": ["system:serviceaccounts"]}],
+        }
         (self.directory / "config").write_text(json.dumps(config))
         (self.directory / "audit.json").write_text(json.dumps(audit))
         (self.directory / "tokens.csv").write_text(f"{self.admin},admin,1,system:masters\n")
-        subprocess.run(["openssl", "genrsa", "-out", self.directory / "accounts.key", "2048"], check=True, capture_output=True)
+        subprocess.run(
+            ["openssl", "genrsa", "-out", self.directory / "accounts.key", "2048"],
+            check=True,
+            capture_output=True,
+        )
         self.run(f"""etcd --unsafe-no-fsync --listen-client-urls={self.etcd} --advertise-client-urls={self.etcd}
             --listen-peer-urls={self.peers} --initial-advertise-peer-urls={self.peers} --initial-cluster=default={self.peers}""")
         # Without the watch cache, old versions expire when etcd compacts them. No controller creates default service accounts.
@@ -48,7 +66,9 @@ class ApiServer:
 
     def run(self, command: str) -> None:
         with (self.directory / "log").open("a") as log:
-            self.processes.append(subprocess.Popen(command.split(), cwd=self.directory, stdout=log, stderr=log))
+            self.processes.append(
+                subprocess.Popen(command.split(), cwd=self.directory, stdout=log, stderr=log)
+            )
 
     def stop(self) -> None:
         for process in self.processes:
@@ -62,8 +82,13 @@ class ApiServer:
             return False
 
     def request(self, method: str, path: str, body: object = None) -> bytes:
-        headers = {"Authorization": f"Bearer {self.admin}", "Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json"}
-        request = urllib.request.Request(self.url + path, json.dumps(body).encode() if body else None, headers, method=method)
+        headers = {
+            "Authorization": f"Bearer {self.admin}",
+            "Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json",
+        }
+        request = urllib.request.Request(
+            self.url + path, json.dumps(body).encode() if body else None, headers, method=method
+        )
         trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         trust.load_verify_locations(self.ca)
         with urllib.request.urlopen(request, timeout=60, context=trust) as response:
@@ -79,9 +104,15 @@ class ApiServer:
     def lists(self) -> list[str]:
         """Returns the URIs of the list requests that heads have sent."""
         events = map(json.loads, (self.directory / "audit.log").read_text().split("\n")[:-1])
-        return [one["requestURI"] for one in events if one["verb"] == "list" and one["stage"] == "ResponseComplete"]
+        return [
+            one["requestURI"]
+            for one in events
+            if one["verb"] == "list" and one["stage"] == "ResponseComplete"
+        ]
 
     def forget_versions(self) -> None:
-        created = [self.call("POST", "configmaps", {"metadata": {"generateName": "later-"}}) for _ in range(3)]
+        created = [
+            self.call("POST", "configmaps", {"metadata": {"generateName": "later-"}}) for _ in range(3)
+        ]
         body = json.dumps({"revision": created[-1]["metadata"]["resourceVersion"]}).encode()
         urllib.request.urlopen(self.etcd + "/v3/kv/compaction", body, timeout=60).close()

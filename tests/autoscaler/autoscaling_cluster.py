@@ -18,7 +18,10 @@ class AutoscalingCluster(Cluster):
         self.work = None
         self.env |= {"TROUPE_BLOBS": str(self.directory / "blobs"), **variables}
         (self.directory / "fleet.yaml").write_text(fleet)
-        self.head_options, self.head_prefix = (*head_options, "--autoscale", self.directory / "fleet.yaml"), prefix
+        self.head_options, self.head_prefix = (
+            (*head_options, "--autoscale", self.directory / "fleet.yaml"),
+            prefix,
+        )
         with self.cleanups:
             self.start_head()
             self.cleanups = self.cleanups.pop_all()
@@ -41,7 +44,11 @@ class AutoscalingCluster(Cluster):
         return str(json.loads(self.troupe("job", "submit", "--json", *arguments).splitlines()[0])["job"])
 
     def job(self, number):
-        return next(job for job in map(json.loads, self.troupe("job", "list", "--json").splitlines()) if str(job["job"]) == number)
+        return next(
+            job
+            for job in map(json.loads, self.troupe("job", "list", "--json").splitlines())
+            if str(job["job"]) == number
+        )
 
     def log(self, number):
         """Returns the job's output without the notes that `job logs` writes to standard error."""
@@ -68,4 +75,6 @@ class AutoscalingCluster(Cluster):
     def processes(self):
         """Returns the command lines of the processes that belong to this cluster."""
         pids = set(processes_with("TROUPE_HOME", self.env["TROUPE_HOME"])) - {os.getpid()}
-        return [line.replace(b"\0", b" ").decode() for pid in pids if (line := read_process_file(pid, "cmdline"))]
+        return [
+            line.replace(b"\0", b" ").decode() for pid in pids if (line := read_process_file(pid, "cmdline"))
+        ]

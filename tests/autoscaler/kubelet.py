@@ -23,7 +23,9 @@ class Kubelet(threading.Thread):
     def run(self) -> None:
         while not self.stopping.wait(0.3):
             for pod in self.api.pods():
-                with contextlib.suppress(urllib.error.HTTPError):  # The pod may have been changed or deleted in the meantime.
+                with contextlib.suppress(
+                    urllib.error.HTTPError
+                ):  # The pod may have been changed or deleted in the meantime.
                     self.reconcile(pod)
 
     def stop(self) -> None:
@@ -45,14 +47,24 @@ class Kubelet(threading.Thread):
                 self.terminated.add(name)
                 process.terminate()
         elif "nodeName" not in pod["spec"]:
-            self.api.call("POST", f"pods/{name}/binding", {"metadata": {"name": name}, "target": {"name": "here"}})
+            self.api.call(
+                "POST", f"pods/{name}/binding", {"metadata": {"name": name}, "target": {"name": "here"}}
+            )
         elif container["image"] not in ("troupe:1", "troupe-gpu:1"):
-            self.report(name, "Pending", {"waiting": {"reason": "ErrImagePull", "message": f"no image {container['image']}"}})
+            self.report(
+                name,
+                "Pending",
+                {"waiting": {"reason": "ErrImagePull", "message": f"no image {container['image']}"}},
+            )
         elif process is None:
             self.start_container(name, container)
             self.report(name, "Running", {"running": {}})
         elif process.poll() is not None:
-            end = {"exitCode": process.returncode, "reason": "Error", "message": (self.api.directory / name / "log").read_text()[-2048:]}
+            end = {
+                "exitCode": process.returncode,
+                "reason": "Error",
+                "message": (self.api.directory / name / "log").read_text()[-2048:],
+            }
             self.report(name, "Failed" if process.returncode else "Succeeded", {"terminated": end})
 
     def start_container(self, name: str, container: dict[str, Any]) -> None:
@@ -62,10 +74,18 @@ class Kubelet(threading.Thread):
         environment = {"PATH": os.environ["PATH"], "HOME": str(home)}
         for one in container["env"]:
             if secret := one.get("valueFrom", {}).get("secretKeyRef"):
-                one["value"] = base64.b64decode(self.api.call("GET", f"secrets/{secret['name']}")["data"][secret["key"]]).decode()
+                one["value"] = base64.b64decode(
+                    self.api.call("GET", f"secrets/{secret['name']}")["data"][secret["key"]]
+                ).decode()
             environment[one["name"]] = one.get("value", "")  # The fields to which variables refer are empty.
         with (home / "log").open("w") as log:
-            self.processes[name] = subprocess.Popen(container["command"] + container["args"], env=environment, cwd=home, stdout=log, stderr=log)
+            self.processes[name] = subprocess.Popen(
+                container["command"] + container["args"], env=environment, cwd=home, stdout=log, stderr=log
+            )
 
     def report(self, name: str, phase: str, state: dict[str, Any]) -> None:
-        self.api.call("PATCH", f"pods/{name}/status", {"status": {"phase": phase, "containerStatuses": [{"name": "node", "state": state}]}})
+        self.api.call(
+            "PATCH",
+            f"pods/{name}/status",
+            {"status": {"phase": phase, "containerStatuses": [{"name": "node", "state": state}]}},
+        )

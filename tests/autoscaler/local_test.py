@@ -27,7 +27,9 @@ class Local(unittest.TestCase):
     def test_scales_up_for_a_job_and_down_to_zero(self) -> None:
         with AutoscalingCluster(FLEET) as cluster:
             self.assertEqual(cluster.nodes(), 0)
-            job = cluster.submit("--workdir", str(cluster.directory), "--nodes", "3", "--cpus", "2", "--", *WAIT)
+            job = cluster.submit(
+                "--workdir", str(cluster.directory), "--nodes", "3", "--cpus", "2", "--", *WAIT
+            )
             wait_until(lambda: cluster.nodes() == 3, cluster.head_log)
             self.assertIn("small-1", cluster.troupe("status"))
             (cluster.directory / "go").touch()
@@ -64,15 +66,23 @@ class Local(unittest.TestCase):
             queues, script = cluster.directory / "queues.yaml", cluster.directory / "job.sh"
             queues.write_text("queues: {cpu: {labels: {pool: cpu}}}")
             cluster.troupe("queue", "set", str(queues))
-            for directives, expected in (("--gres=gpu:a100:1", ["gpu"]), ("-p cpu --exclusive", ["small"]), ("-p cpu -n 4", ["small"] * 2)):
+            for directives, expected in (
+                ("--gres=gpu:a100:1", ["gpu"]),
+                ("-p cpu --exclusive", ["small"]),
+                ("-p cpu -n 4", ["small"] * 2),
+            ):
                 script.write_text(f"#!/bin/sh\n#SBATCH {directives} --output=/dev/null\ntrue\n")
                 job = cluster.submit(str(script))
                 cluster.troupe("job", "wait", job)
-                self.assertEqual([name.split("-")[0] for name in cluster.job(job)["nodes"]], expected, directives)
+                self.assertEqual(
+                    [name.split("-")[0] for name in cluster.job(job)["nodes"]], expected, directives
+                )
 
     def test_a_killed_head_adopts_its_nodes(self) -> None:
         with AutoscalingCluster(FLEET) as cluster:
-            job = cluster.submit("--workdir", str(cluster.directory), "--nodes", "3", "--cpus", "2", "--", *WAIT)
+            job = cluster.submit(
+                "--workdir", str(cluster.directory), "--nodes", "3", "--cpus", "2", "--", *WAIT
+            )
             wait_until(lambda: cluster.instances())
             cluster.kill_head()  # The nodes are still starting.
             cluster.start_head()
@@ -88,7 +98,11 @@ class Local(unittest.TestCase):
 
     def test_a_killed_node_is_replaced_also_with_a_relative_state_directory(self) -> None:
         options = ("--state", "state", "--job-node-timeout", "3s")
-        with tempfile.TemporaryDirectory() as here, contextlib.chdir(here), AutoscalingCluster(FLEET, *options) as cluster:
+        with (
+            tempfile.TemporaryDirectory() as here,
+            contextlib.chdir(here),
+            AutoscalingCluster(FLEET, *options) as cluster,
+        ):
             os.chdir(cluster.directory)
             script = "[ -e runs ] || { touch runs; while [ -e runs ]; do sleep 0.1; done; }"
             job = cluster.submit("--retries", "1", "--grace-period", "1s", "--", "sh", "-c", script)
@@ -101,13 +115,19 @@ class Local(unittest.TestCase):
         with AutoscalingCluster(FLEET) as cluster:
             holder = subprocess.Popen(["probe", "objects_wait"], env=cluster.env, cwd=cluster.directory)
             self.addCleanup(holder.kill)
-            wait_until(lambda: "stores 1 objects that are still referenced" in cluster.troupe("status"), cluster.head_log)
+            wait_until(
+                lambda: "stores 1 objects that are still referenced" in cluster.troupe("status"),
+                cluster.head_log,
+            )
             (cluster.directory / "go").touch()
             self.assertEqual(holder.wait(TIMEOUT_SECONDS), 0)
             wait_until(lambda: not cluster.instances(), cluster.head_log)
 
     def test_objects_move_before_scale_down_and_labels_select_types(self) -> None:
-        types = "".join(f"  {zone}: {{cpus: 1, max: 1, labels: {{zone: {zone}}}, options: [--object-memory, 64MiB]}}\n" for zone in "ab")
+        types = "".join(
+            f"  {zone}: {{cpus: 1, max: 1, labels: {{zone: {zone}}}, options: [--object-memory, 64MiB]}}\n"
+            for zone in "ab"
+        )
         with AutoscalingCluster("idle_timeout: 1s\ntypes:\n" + types) as cluster:
             done = subprocess.run(["probe", "objects_move"], env=cluster.env, check=False, timeout=200)
             self.assertEqual(done.returncode, 0, cluster.head_log())
@@ -120,7 +140,9 @@ class Local(unittest.TestCase):
             wait_until(lambda: not cluster.processes(), lambda: str(cluster.processes()))
 
     def test_a_failed_launch_is_reported_with_its_cause(self) -> None:
-        with AutoscalingCluster(FLEET.replace("max: 3", "max: 3, startup_timeout: 5s").replace("64MiB", "much")) as cluster:
+        with AutoscalingCluster(
+            FLEET.replace("max: 3", "max: 3, startup_timeout: 5s").replace("64MiB", "much")
+        ) as cluster:
             job = cluster.submit("--", "true")
             wait_until(lambda: "cannot launch nodes of type small" in cluster.notes(), cluster.head_log)
             self.assertIn("--object-memory", cluster.notes())
@@ -135,8 +157,14 @@ class Local(unittest.TestCase):
             wait_until(lambda: not cluster.notes(), cluster.notes)
 
     def test_a_job_that_needs_too_many_nodes_is_reported_and_starts_none(self) -> None:
-        with AutoscalingCluster(FLEET + "  clock: {cpus: 1, max: 1, cost: 9, labels: {is: clock}, options: [--object-memory, 0]}\n") as cluster:
-            self.assertIn("can never fit 4", cluster.troupe("job", "submit", "--nodes", "4", "--cpus", "2", "--", "true"))
+        with AutoscalingCluster(
+            FLEET
+            + "  clock: {cpus: 1, max: 1, cost: 9, labels: {is: clock}, options: [--object-memory, 0]}\n"
+        ) as cluster:
+            self.assertIn(
+                "can never fit 4",
+                cluster.troupe("job", "submit", "--nodes", "4", "--cpus", "2", "--", "true"),
+            )
             wait_until(lambda: "more nodes than the maximum allows" in cluster.notes(), cluster.notes)
             with subprocess.Popen(["troupe", "job", "wait", "1"], env=cluster.env) as waiting:
                 try:

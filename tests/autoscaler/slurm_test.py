@@ -42,14 +42,18 @@ class Slurm(unittest.TestCase):
         shutil.rmtree(cls.directory, ignore_errors=True)
 
     def slurm(self, *command: str) -> str:
-        return subprocess.run(command, env={**os.environ, **self.environment}, stdout=subprocess.PIPE, text=True, check=True).stdout
+        return subprocess.run(
+            command, env={**os.environ, **self.environment}, stdout=subprocess.PIPE, text=True, check=True
+        ).stdout
 
     def queue(self, form: str = "%i") -> list[str]:
         return self.slurm("squeue", "-h", "-o", form).split()
 
     def test_scales_up_for_a_job_and_down_to_zero(self) -> None:
         with AutoscalingCluster(FLEET, **self.environment) as cluster:
-            job = cluster.submit("--workdir", str(cluster.directory), "--nodes", "3", "--cpus", "2", "--", *WAIT)
+            job = cluster.submit(
+                "--workdir", str(cluster.directory), "--nodes", "3", "--cpus", "2", "--", *WAIT
+            )
             wait_until(lambda: cluster.nodes() == 3, cluster.head_log)
             self.assertEqual(len(self.queue()), 3)
             token = (cluster.directory / "home" / "token").read_text().strip()
@@ -62,7 +66,9 @@ class Slurm(unittest.TestCase):
 
     def test_a_killed_head_adopts_its_slurm_jobs(self) -> None:
         with AutoscalingCluster(FLEET, **self.environment) as cluster:
-            job = cluster.submit("--workdir", str(cluster.directory), "--nodes", "3", "--cpus", "2", "--", *WAIT)
+            job = cluster.submit(
+                "--workdir", str(cluster.directory), "--nodes", "3", "--cpus", "2", "--", *WAIT
+            )
             wait_until(lambda: self.queue())
             cluster.kill_head()
             cluster.start_head()
@@ -86,15 +92,26 @@ class Slurm(unittest.TestCase):
     def test_gpu_nodes_scale_up_from_zero(self) -> None:
         types = "types:\n  gpu: {provider: slurm, cpus: 1, gpus: 2, max: 1}"
         with AutoscalingCluster(FLEET.replace("types:", types), **self.environment) as cluster:
-            output = cluster.troupe("job", "submit", "--wait", "--gpus", "1", "--", "sh", "-c", "echo sees $CUDA_VISIBLE_DEVICES")
+            output = cluster.troupe(
+                "job", "submit", "--wait", "--gpus", "1", "--", "sh", "-c", "echo sees $CUDA_VISIBLE_DEVICES"
+            )
             self.assertRegex(output, r"sees [01]\n")
 
     def test_a_node_that_slurm_cancels_is_replaced(self) -> None:
         # After SIGKILL, only the provider can tell the head that the job is gone before the node timeout has passed.
         for options in ((), ("--signal=KILL", "--full")):
-            with self.subTest(options=options), AutoscalingCluster(FLEET, "--job-node-timeout", "1h", **self.environment) as cluster:
-                again = ("sh", "-c", "echo x >> seen; [ $(wc -l < seen) = 2 ] || while [ -e seen ]; do sleep 0.1; done")
-                job = cluster.submit("--workdir", str(cluster.directory), "--retries", "1", "--cpus", "2", "--", *again)
+            with (
+                self.subTest(options=options),
+                AutoscalingCluster(FLEET, "--job-node-timeout", "1h", **self.environment) as cluster,
+            ):
+                again = (
+                    "sh",
+                    "-c",
+                    "echo x >> seen; [ $(wc -l < seen) = 2 ] || while [ -e seen ]; do sleep 0.1; done",
+                )
+                job = cluster.submit(
+                    "--workdir", str(cluster.directory), "--retries", "1", "--cpus", "2", "--", *again
+                )
                 wait_until((cluster.directory / "seen").exists, cluster.head_log)
                 self.slurm("scancel", *options, *self.queue())
                 cluster.troupe("job", "wait", job)
@@ -103,11 +120,19 @@ class Slurm(unittest.TestCase):
             wait_until(lambda: not self.queue())
 
     def test_a_job_longer_than_the_time_limit_is_reported_and_starts_no_node(self) -> None:
-        for fleet in (FLEET, FLEET.replace("time: 30m", "time: 9h").replace("--comment=test", "-t, '0-0:30'")):
+        for fleet in (
+            FLEET,
+            FLEET.replace("time: 30m", "time: 9h").replace("--comment=test", "-t, '0-0:30'"),
+        ):
             with self.subTest(fleet=fleet), AutoscalingCluster(fleet, **self.environment) as cluster:
-                jobs = [cluster.submit(option, "5h", "--", "true") for option in ("--time-limit", "--estimate")]
+                jobs = [
+                    cluster.submit(option, "5h", "--", "true") for option in ("--time-limit", "--estimate")
+                ]
                 for job in jobs:
-                    wait_until(lambda job=job: "time limit" in cluster.job(job)["note"], lambda job=job: cluster.job(job))
+                    wait_until(
+                        lambda job=job: "time limit" in cluster.job(job)["note"],
+                        lambda job=job: cluster.job(job),
+                    )
                 wait_until(lambda: "time limit" in cluster.notes(), cluster.notes)
                 self.assertEqual(cluster.launched(), [])
                 cluster.troupe("job", "submit", "--wait", "--time-limit", "5m", "--", "true")
@@ -120,7 +145,9 @@ class Slurm(unittest.TestCase):
             wait_until(lambda: cluster.nodes() == 1, cluster.head_log)
             node = next(one for one in json.loads(cluster.troupe("list", "nodes", "--json")) if one["alive"])
             arguments = Path(f"/proc/{node['pid']}/cmdline").read_text().split("\0")
-            self.assertIn(int(arguments[arguments.index("--lifetime") + 1].removesuffix("s")), range(2, 9 * 60 + 1))
+            self.assertIn(
+                int(arguments[arguments.index("--lifetime") + 1].removesuffix("s")), range(2, 9 * 60 + 1)
+            )
         wait_until(lambda: not self.queue())
 
     def test_a_pending_job_survives_an_outage_of_the_controller(self) -> None:
@@ -143,7 +170,9 @@ class Slurm(unittest.TestCase):
 
     def check_the_grace_period(self) -> None:
         """This test waits for a time limit of Slurm, so only `tools/test --slurm-notice` runs it."""
-        with AutoscalingCluster(FLEET.replace("time: 30m", "time: 1m, grace_period: 20s"), **self.environment) as cluster:
+        with AutoscalingCluster(
+            FLEET.replace("time: 30m", "time: 1m, grace_period: 20s"), **self.environment
+        ) as cluster:
             script = "trap 'sleep 2; echo saved | tee state; exit 1' TERM; if [ -e state ]; then echo goes on; else sleep 1000 & wait; fi"
             job = cluster.submit("--workdir", str(cluster.directory), "--cpus", "2", "--", "sh", "-c", script)
             cluster.troupe("job", "wait", job)

@@ -43,7 +43,9 @@ def main():
     Counter.__name__, Relay.__name__ = "chaos.Counter", "chaos.Relay"
     for name, _, prefix in (argument.partition("=") for argument in sys.argv[1:]):
         options = {"name": name, "cpus": 0.1, "max_restarts": -1}
-        troupe.remote(Counter, **options).remote(prefix) if prefix else troupe.remote(Relay, **options).remote()
+        troupe.remote(Counter, **options).remote(prefix) if prefix else troupe.remote(
+            Relay, **options
+        ).remote()
     sys.stdin.read()
 
 

@@ -19,7 +19,9 @@ Command = tuple[str, ...]
 
 PARSER_TYPES = re.compile(r"\b(TEXT|U?INT|FLOAT|BOOLEAN|ENUM|REQUIRED|FOLDER)\b| in \[|Needs:|Excludes:")
 # These commands use only this machine's files, or start a cluster themselves. All others need --head.
-WITHOUT_HEAD = re.compile(r"head|restore|bench|simulate|completion|version|model \w+|slurm \w+|checkpoint \w+|plan \w+|data (?!prepare)\w+|sweep (?!run|resume)\w+")
+WITHOUT_HEAD = re.compile(
+    r"head|restore|bench|simulate|completion|version|model \w+|slurm \w+|checkpoint \w+|plan \w+|data (?!prepare)\w+|sweep (?!run|resume)\w+"
+)
 # Everything after the first argument of these commands belongs to the user's program.
 RUNS_A_PROGRAM = {("run",), ("job", "submit")}
 
@@ -73,7 +75,9 @@ def commands(command: Command = ()) -> Iterator[Command]:
 
 class Help(unittest.TestCase):
     def test_nested_commands_are_found(self) -> None:
-        self.assertLessEqual({("head",), ("job", "submit"), ("sweep", "tell"), ("model", "pull")}, set(commands()))
+        self.assertLessEqual(
+            {("head",), ("job", "submit"), ("sweep", "tell"), ("model", "pull")}, set(commands())
+        )
 
     def test_commands_have_headings_and_internal_ones_are_hidden(self) -> None:
         self.assertIn("head", entries((), "Cluster"))
@@ -86,7 +90,9 @@ class Help(unittest.TestCase):
         for command in commands():
             self.assertIn(f"\nUsage: {' '.join(('troupe', *command))} [OPTIONS]", help_of(command))
         self.assertIn("\nUsage: troupe job submit [OPTIONS] COMMAND...\n", help_of(("job", "submit")))
-        self.assertIn("\nUsage: troupe sweep tell [OPTIONS] DIR NUMBER [VALUE...]\n", help_of(("sweep", "tell")))
+        self.assertIn(
+            "\nUsage: troupe sweep tell [OPTIONS] DIR NUMBER [VALUE...]\n", help_of(("sweep", "tell"))
+        )
 
     def test_lines_are_wrapped_and_have_no_parser_types(self) -> None:
         for command in commands():
@@ -111,7 +117,9 @@ class Help(unittest.TestCase):
     def test_every_command_that_uses_a_cluster_has_head(self) -> None:
         for command in commands():
             if not subcommands(command):
-                self.assertEqual("--head" in flags(command), not WITHOUT_HEAD.fullmatch(" ".join(command)), command)
+                self.assertEqual(
+                    "--head" in flags(command), not WITHOUT_HEAD.fullmatch(" ".join(command)), command
+                )
 
     def test_examples_use_existing_flags_and_valid_values(self) -> None:
         for command in commands():
@@ -178,15 +186,25 @@ class Generated(unittest.TestCase):
         script = without_cluster("completion", "bash").stdout
         for command in list(commands())[1:]:
             request = f"COMP_WORDS=(troupe {' '.join(command)} ''); COMP_CWORD={len(command) + 1}; _troupe; echo ${{COMPREPLY[@]}}"
-            offered = subprocess.run(["bash", "-c", script + request], capture_output=True, text=True, check=True).stdout.split()
+            offered = subprocess.run(
+                ["bash", "-c", script + request], capture_output=True, text=True, check=True
+            ).stdout.split()
             with self.subTest(command):
-                self.assertEqual({word for word in offered if word.startswith("--")}, {flag for flag in flags(command) if flag.startswith("--")})
+                self.assertEqual(
+                    {word for word in offered if word.startswith("--")},
+                    {flag for flag in flags(command) if flag.startswith("--")},
+                )
                 self.assertLessEqual(set(subcommands(command)), set(offered))
 
     def test_the_man_page_has_every_option(self) -> None:
         with tempfile.TemporaryDirectory() as share:
             subprocess.run([sys.executable, TOP / "tools/debian/describe", "troupe", share], check=True)
-            page = gzip.decompress(Path(share, "man/man1/troupe.1.gz").read_bytes()).decode().replace("\\&", "").replace("\\-", "-")
+            page = (
+                gzip.decompress(Path(share, "man/man1/troupe.1.gz").read_bytes())
+                .decode()
+                .replace("\\&", "")
+                .replace("\\-", "-")
+            )
         for command in commands():
             self.assertIn(f".SS {' '.join(('troupe', *command))}\n", page)
             for synopsis, text in entries(command, "Options").items():

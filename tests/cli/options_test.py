@@ -34,7 +34,11 @@ class Files(Commands):
         for encoding in ("utf-8", "utf-8-sig"):
             file = self.directory / f"{encoding}.yaml"
             file.write_bytes(text.encode(encoding))
-            self.assertIn('"a":"é€"', self.troupe("sweep", "ask", str(self.directory / encoding), "--file", str(file)), encoding)
+            self.assertIn(
+                '"a":"é€"',
+                self.troupe("sweep", "ask", str(self.directory / encoding), "--file", str(file)),
+                encoding,
+            )
 
     def test_a_file_that_is_not_utf8_is_refused_with_its_line(self) -> None:
         self.start_head()
@@ -88,17 +92,28 @@ class Jobs(Commands):
     def test_upload_workdir(self) -> None:
         self.write("code/marker", "found\n")
         script = "cat marker; rm marker"  # It removes only the copy.
-        self.assertEqual(self.output(self.with_flags(script, "--workdir", "code", "--upload-workdir")), "found")
-        self.assertEqual(self.output(self.with_keys(script, "workdir: code", "upload_workdir: true")), "found")
+        self.assertEqual(
+            self.output(self.with_flags(script, "--workdir", "code", "--upload-workdir")), "found"
+        )
+        self.assertEqual(
+            self.output(self.with_keys(script, "workdir: code", "upload_workdir: true")), "found"
+        )
         self.assertTrue((self.directory / "code/marker").exists())
 
     def test_grace_period_and_durations(self) -> None:
         script = "echo $TROUPE_NOTICE_MS"
-        for value, milliseconds in {"1h30m": "5400000", "01:30:00": "5400000", "90": "90000", "1.001s": "1001"}.items():
+        for value, milliseconds in {
+            "1h30m": "5400000",
+            "01:30:00": "5400000",
+            "90": "90000",
+            "1.001s": "1001",
+        }.items():
             with self.subTest(value):
                 self.assertEqual(self.output(self.with_flags(script, "--grace-period", value)), milliseconds)
                 self.assertEqual(self.output(self.with_keys(script, f"grace_period: {value}")), milliseconds)
-        self.assertEqual(self.output(["--grace-period", "2s", *self.with_keys(script, "grace_period: 1s")]), "2000")
+        self.assertEqual(
+            self.output(["--grace-period", "2s", *self.with_keys(script, "grace_period: 1s")]), "2000"
+        )
 
     def test_estimate(self) -> None:
         """While a large job waits for the first one, only jobs that are shorter than the estimate are backfilled."""
@@ -121,12 +136,17 @@ class Jobs(Commands):
     def test_sizes(self) -> None:
         script = "echo $TROUPE_GANG_PLACES"
         for value, size in {"8gb": 8 * 10**9, "8GB": 8 * 10**9, "8Gi": 8 << 30, "8GiB": 8 << 30}.items():
-            for arguments in (self.with_flags(script, "--memory", value), self.with_keys(script, f"memory: {value}")):
+            for arguments in (
+                self.with_flags(script, "--memory", value),
+                self.with_keys(script, f"memory: {value}"),
+            ):
                 self.assertRegex(self.output(arguments), rf" memory {size * RESOURCE_UNITS}\b", arguments)
 
     def test_memory_without_a_unit_is_an_error(self) -> None:
         self.assertIn("2000MiB", self.troupe("job", "submit", "--memory", "2000", "--", "true", status=2))
-        self.assertIn("2000MiB", self.troupe("job", "submit", *self.with_keys("true", "memory: 2000"), status=1))
+        self.assertIn(
+            "2000MiB", self.troupe("job", "submit", *self.with_keys("true", "memory: 2000"), status=1)
+        )
 
 
 class Flags(Commands):
@@ -138,13 +158,32 @@ class Flags(Commands):
         self.write("echo/model.py", "def handle(model, request): return 'here'")
         pushed = json.loads(self.troupe("model", "push", "echo", "echo", "--metadata", "data=v1", "--json"))
         self.assertEqual(pushed["facts"]["data"], "v1")
-        self.assertIn("--metadata requires --push", self.troupe("sweep", "best", "--metadata", "a=b", status=2))
+        self.assertIn(
+            "--metadata requires --push", self.troupe("sweep", "best", "--metadata", "a=b", status=2)
+        )
 
     def test_the_grace_period_of_a_simulation(self) -> None:
         cluster = self.write("cluster.yaml", "nodes: [{count: 1, gpus: 8}]\n")
         trace = self.write("trace.csv", "job_id,num_gpu,submit_time,duration\n1,8,0,3600\n2,8,60,10\n")
-        for flag, value in (("--grace-period", "90"), ("--grace-period", "1m30s"), ("--grace-period", "01:30")):
-            result = json.loads(self.troupe("simulate", "--cluster", cluster, "--trace", trace, "--policy", "shortest", "--json", flag, value))
+        for flag, value in (
+            ("--grace-period", "90"),
+            ("--grace-period", "1m30s"),
+            ("--grace-period", "01:30"),
+        ):
+            result = json.loads(
+                self.troupe(
+                    "simulate",
+                    "--cluster",
+                    cluster,
+                    "--trace",
+                    trace,
+                    "--policy",
+                    "shortest",
+                    "--json",
+                    flag,
+                    value,
+                )
+            )
             self.assertEqual(result["jobs"][1]["start_time"], 150, value)
 
     def test_head_timeout(self) -> None:
@@ -164,7 +203,12 @@ class Flags(Commands):
 
 class Autoscaler(Commands):
     def refusal(self, settings: str) -> str:
-        return self.troupe("head", "--autoscale", self.write("fleet.yaml", f"types:\n  a: {{cpus: 1, {settings}}}\n"), status=1)
+        return self.troupe(
+            "head",
+            "--autoscale",
+            self.write("fleet.yaml", f"types:\n  a: {{cpus: 1, {settings}}}\n"),
+            status=1,
+        )
 
     def test_the_bounds_and_the_idle_timeout_apply(self) -> None:
         settings = "provider: local, cpus: 1, memory: 8gb, min: 1, max: 2, options: [--object-memory, 0]"
@@ -173,7 +217,9 @@ class Autoscaler(Commands):
         (found,) = json.loads(self.troupe("status", "--json"))["autoscaler"]["types"]
         self.assertEqual((found["least"], found["most"], found["resources"]["memory"]), (1, 2, 8 * 10**9))
         self.submit("--wait", "--nodes", "2", "--", "true")
-        wait_until(lambda: sum(node["alive"] for node in self.listed("nodes")) == 1)  # The default is 5 minutes.
+        wait_until(
+            lambda: sum(node["alive"] for node in self.listed("nodes")) == 1
+        )  # The default is 5 minutes.
         self.troupe("down")
         head.wait(TIMEOUT_SECONDS)
 
@@ -189,7 +235,9 @@ class OtherCluster(Commands):
 
     def setUp(self) -> None:
         super().setUp()
-        self.env["PATH"] = self.env["PATH"].replace(":", ":/usr/bin:", 1)  # Models run on the system's Python.
+        self.env["PATH"] = self.env["PATH"].replace(
+            ":", ":/usr/bin:", 1
+        )  # Models run on the system's Python.
         self.start_head()
         self.address = self.start_head("--state", str(self.directory / "other")).address
         self.other = ("--head", self.address)
@@ -221,7 +269,9 @@ class OtherCluster(Commands):
             self.troupe("serve", "deploy", "echo", "--port", "0", *self.other)
         self.troupe("serve", "rollback", "echo", *self.other)
         self.troupe("serve", "scale", "echo", "1", *self.other)
-        self.assertEqual(json.loads(self.troupe("serve", "status", "--json", *self.other))["versions"][0]["version"], 1)
+        self.assertEqual(
+            json.loads(self.troupe("serve", "status", "--json", *self.other))["versions"][0]["version"], 1
+        )
         self.troupe("serve", "delete", "echo", *self.other)
         self.troupe("serve", "stop", *self.other)
 

@@ -8,8 +8,18 @@ import dataclasses
 from typing import Any
 
 # A GPU that is sold with "80 GB" has 80 GiB.
-H100 = {"gpu_memory": "80GiB", "tflops": 989, "intra_node_bandwidth": "450GB/s", "inter_node_bandwidth": "3.2Tb/s"}
-A100 = {"gpu_memory": "80GiB", "tflops": 312, "intra_node_bandwidth": "300GB/s", "inter_node_bandwidth": "1.6Tb/s"}
+H100 = {
+    "gpu_memory": "80GiB",
+    "tflops": 989,
+    "intra_node_bandwidth": "450GB/s",
+    "inter_node_bandwidth": "3.2Tb/s",
+}
+A100 = {
+    "gpu_memory": "80GiB",
+    "tflops": 312,
+    "intra_node_bandwidth": "300GB/s",
+    "inter_node_bandwidth": "1.6Tb/s",
+}
 H100_94 = H100 | {"gpu_memory": "94GiB"}
 RTX_4090 = {"gpu_memory": "24GiB", "tflops": 165}
 
@@ -24,38 +34,103 @@ class Run:
     training: dict[str, Any]
 
 
-def run(source, name, seconds, model, gpu, *, gpus, rows, tokens, micro_rows=1, recomputes=False, lora=None, **parallel):
+def run(
+    source,
+    name,
+    seconds,
+    model,
+    gpu,
+    *,
+    gpus,
+    rows,
+    tokens,
+    micro_rows=1,
+    recomputes=False,
+    lora=None,
+    **parallel,
+):
     replicas = gpus // (parallel.get("tensor", 1) * parallel.get("pipeline", 1) * parallel.get("context", 1))
-    training = {"data": {"max_length": tokens}, "batch_size": rows, "precision": "bf16", "parallel": {"ranks": gpus, **parallel},
-                "gradient_accumulation": rows // replicas // micro_rows, "activation_checkpointing": recomputes} | ({"lora": lora} if lora else {})
+    training = {
+        "data": {"max_length": tokens},
+        "batch_size": rows,
+        "precision": "bf16",
+        "parallel": {"ranks": gpus, **parallel},
+        "gradient_accumulation": rows // replicas // micro_rows,
+        "activation_checkpointing": recomputes,
+    } | ({"lora": lora} if lora else {})
     cluster = gpu | {"nodes": max(gpus // 8, 1), "gpus_per_node": min(gpus, 8)}
-    return Run(source, f"{name}, {gpus} GPUs, {tokens} tokens", seconds, model | {"max_position_embeddings": tokens}, cluster, training)
+    return Run(
+        source,
+        f"{name}, {gpus} GPUs, {tokens} tokens",
+        seconds,
+        model | {"max_position_embeddings": tokens},
+        cluster,
+        training,
+    )
 
 
 def llama(hidden, inner, layers, heads, key_heads=8, vocabulary=128256):
-    return {"model_type": "llama", "vocab_size": vocabulary, "hidden_size": hidden, "intermediate_size": inner, "num_hidden_layers": layers,
-            "num_attention_heads": heads, "num_key_value_heads": key_heads}
+    return {
+        "model_type": "llama",
+        "vocab_size": vocabulary,
+        "hidden_size": hidden,
+        "intermediate_size": inner,
+        "num_hidden_layers": layers,
+        "num_attention_heads": heads,
+        "num_key_value_heads": key_heads,
+    }
 
 
 def gpt(hidden, layers, heads, vocabulary):
     return llama(hidden, hidden * 8 // 3, layers, heads, heads, vocabulary) | {"tie_word_embeddings": True}
 
 
-LLAMA = {"8B": llama(4096, 14336, 32, 32), "70B": llama(8192, 28672, 80, 64), "405B": llama(16384, 53248, 126, 128),
-         "2 13B": llama(5120, 13824, 40, 40, 40, 32000), "2 70B": llama(8192, 28672, 80, 64, 8, 32000)}
+LLAMA = {
+    "8B": llama(4096, 14336, 32, 32),
+    "70B": llama(8192, 28672, 80, 64),
+    "405B": llama(16384, 53248, 126, 128),
+    "2 13B": llama(5120, 13824, 40, 40, 40, 32000),
+    "2 70B": llama(8192, 28672, 80, 64, 8, 32000),
+}
 
 
 def llama_3(gpus, context, rows, tokens, tflops):
     """The Llama 3 Herd of Models (arXiv:2407.21783), table 4. The time counts the masked half of attention as FLOPs."""
     flops = rows * tokens * (6 * 405e9 + 12 * 126 * 16384 * tokens)
-    return run("Llama 3", "405B", flops / (gpus * tflops * 1e12), LLAMA["405B"], H100, gpus=gpus, rows=rows, tokens=tokens, zero=1, tensor=8,
-               pipeline=16, context=context, stages_per_rank=8, layers_per_stage=[0, *[1] * 126, 0])
+    return run(
+        "Llama 3",
+        "405B",
+        flops / (gpus * tflops * 1e12),
+        LLAMA["405B"],
+        H100,
+        gpus=gpus,
+        rows=rows,
+        tokens=tokens,
+        zero=1,
+        tensor=8,
+        pipeline=16,
+        context=context,
+        stages_per_rank=8,
+        layers_per_stage=[0, *[1] * 126, 0],
+    )
 
 
 def torchtitan(size, gpu, gpus, rows, tokens, tokens_per_gpu_second, micro_rows, recomputes=True, **parallel):
     """pytorch/torchtitan, three versions of docs/performance.md. Selective recomputation counts as full on H100s, and as none on A100s."""
-    return run("torchtitan", size, rows * tokens / gpus / tokens_per_gpu_second, LLAMA[size], gpu, gpus=gpus, rows=rows, tokens=tokens,
-               micro_rows=micro_rows, recomputes=recomputes, zero=3, **parallel)
+    return run(
+        "torchtitan",
+        size,
+        rows * tokens / gpus / tokens_per_gpu_second,
+        LLAMA[size],
+        gpu,
+        gpus=gpus,
+        rows=rows,
+        tokens=tokens,
+        micro_rows=micro_rows,
+        recomputes=recomputes,
+        zero=3,
+        **parallel,
+    )
 
 
 def megatron(hidden, layers, heads, gpus, rows, tflops, micro_rows=1, **parallel):
@@ -64,21 +139,62 @@ def megatron(hidden, layers, heads, gpus, rows, tflops, micro_rows=1, **parallel
     The ZeRO 3 rows of table 2 ran with DeepSpeed. Pipelines are planned with 1F1B.
     """
     flops = 96 * rows * 2048 * layers * hidden**2 * (1 + 2048 / (6 * hidden) + 51200 / (16 * layers * hidden))
-    return run("DeepSpeed" if parallel.get("zero") else "Megatron-LM", f"{12 * layers * hidden**2 / 1e9:.0f}B", flops / (gpus * tflops * 1e12),
-               gpt(hidden, layers, heads, 51200), A100, gpus=gpus, rows=rows, tokens=2048, micro_rows=micro_rows, recomputes=True, **parallel)
+    return run(
+        "DeepSpeed" if parallel.get("zero") else "Megatron-LM",
+        f"{12 * layers * hidden**2 / 1e9:.0f}B",
+        flops / (gpus * tflops * 1e12),
+        gpt(hidden, layers, heads, 51200),
+        A100,
+        gpus=gpus,
+        rows=rows,
+        tokens=2048,
+        micro_rows=micro_rows,
+        recomputes=True,
+        **parallel,
+    )
 
 
 def llm_foundry(size, gpu, tokens, gpus, micro_rows, rows, tokens_per_second, recomputes):
     """mosaicml/llm-foundry, scripts/train/benchmarking/README.md."""
-    shape = {"1B": (2048, 24, 16), "3B": (2560, 32, 20), "7B": (4096, 32, 32), "13B": (5120, 40, 40), "30B": (7168, 48, 56), "70B": (8192, 80, 64)}[size]
-    return run("llm-foundry", size, rows * tokens / tokens_per_second, gpt(*shape, 50368), gpu, gpus=gpus, rows=rows, tokens=tokens,
-               micro_rows=micro_rows, recomputes=recomputes, zero=3)
+    shape = {
+        "1B": (2048, 24, 16),
+        "3B": (2560, 32, 20),
+        "7B": (4096, 32, 32),
+        "13B": (5120, 40, 40),
+        "30B": (7168, 48, 56),
+        "70B": (8192, 80, 64),
+    }[size]
+    return run(
+        "llm-foundry",
+        size,
+        rows * tokens / tokens_per_second,
+        gpt(*shape, 50368),
+        gpu,
+        gpus=gpus,
+        rows=rows,
+        tokens=tokens,
+        micro_rows=micro_rows,
+        recomputes=recomputes,
+        zero=3,
+    )
 
 
 def torchtune(size, gpu, gpus, tokens_per_second):
     """pytorch/torchtune, README.md, "Memory and training speed"."""
-    return run("torchtune", f"{size} with LoRA", gpus * 4096 / tokens_per_second, LLAMA[size], gpu, gpus=gpus, rows=2 * gpus, tokens=2048,
-               micro_rows=2, recomputes=True, lora={"rank": 8}, zero=3 if gpus > 1 else 0)
+    return run(
+        "torchtune",
+        f"{size} with LoRA",
+        gpus * 4096 / tokens_per_second,
+        LLAMA[size],
+        gpu,
+        gpus=gpus,
+        rows=2 * gpus,
+        tokens=2048,
+        micro_rows=2,
+        recomputes=True,
+        lora={"rank": 8},
+        zero=3 if gpus > 1 else 0,
+    )
 
 
 def moe_zoo(seconds, **settings):
@@ -87,8 +203,24 @@ def moe_zoo(seconds, **settings):
     These runs divide attention between two ranks, but keep each expert whole and route half of a row from each rank.
     In Troupe, that is `context: 2`, because `tensor` also divides the experts.
     """
-    model = llama(4096, 1536, 94, 64, 4, 151936) | {"model_type": "mixtral", "head_dim": 128, "num_local_experts": 128, "num_experts_per_tok": 8}
-    return run("Megatron MoE", "Qwen 3 235B", seconds, model, H100, gpus=256, rows=2048, tokens=4096, context=2, **settings)
+    model = llama(4096, 1536, 94, 64, 4, 151936) | {
+        "model_type": "mixtral",
+        "head_dim": 128,
+        "num_local_experts": 128,
+        "num_experts_per_tok": 8,
+    }
+    return run(
+        "Megatron MoE",
+        "Qwen 3 235B",
+        seconds,
+        model,
+        H100,
+        gpus=256,
+        rows=2048,
+        tokens=4096,
+        context=2,
+        **settings,
+    )
 
 
 RUNS = [

@@ -31,13 +31,19 @@ class Stored(Upgrading):
 
     def setUp(self) -> None:
         super().setUp()
-        subprocess.run(["tar", "-xpf", SAMPLES / f"{self.release}.tar.gz", "--no-same-owner", "-C", ROOT], check=True)
+        subprocess.run(
+            ["tar", "-xpf", SAMPLES / f"{self.release}.tar.gz", "--no-same-owner", "-C", ROOT], check=True
+        )
         self.expected = json.loads((ROOT / "expected.json").read_text())
         self.install()
 
     def start_cluster(self, *head_options: str, **node_variables: str) -> list:
         head = self.start_head("--grace", "1", *head_options)
-        return [head, self.start_node("--name", "n1"), self.start_node("--name", "n2", "--state", ROOT / "n2", **node_variables)]
+        return [
+            head,
+            self.start_node("--name", "n1"),
+            self.start_node("--name", "n2", "--state", ROOT / "n2", **node_variables),
+        ]
 
     def check_head_store(self) -> None:
         self.assertEqual({actor["name"] for actor in self.expected["actors"]}, DETACHED_ACTORS)
@@ -58,7 +64,9 @@ class Release01(Stored):
     release = "0.1"
 
     def account_journal(self) -> Path:
-        (journal,) = [path for path in (ROOT / "n2").rglob("journal") if not path.with_name("snapshot").exists()]
+        (journal,) = [
+            path for path in (ROOT / "n2").rglob("journal") if not path.with_name("snapshot").exists()
+        ]
         return journal
 
     def test_head_store_and_unambiguous_journals(self) -> None:
@@ -85,7 +93,10 @@ class Release01(Stored):
         journal = self.account_journal()
         cluster = self.start_cluster(TROUPE_JOURNAL_METHODS=f"other=a,b;{OLD_ORDER}")
         self.assertEqual(self.result("accounts", "balance", "account"), "1050")
-        wait_until(journal.with_name("snapshot").exists, lambda: "the replayed calls were not replaced with a snapshot")
+        wait_until(
+            journal.with_name("snapshot").exists,
+            lambda: "the replayed calls were not replaced with a snapshot",
+        )
         self.crash(*cluster)
         self.start_cluster()
         self.assertEqual(self.result("accounts", "balance", "account"), "1050")
@@ -113,7 +124,13 @@ class Release02(Stored):
 
     def test_actors_jobs_and_files_open(self) -> None:
         self.start_cluster()
-        checks = (self.check_head_store, self.check_notes, self.check_reordered_methods, self.check_jobs, self.check_sweep)
+        checks = (
+            self.check_head_store,
+            self.check_notes,
+            self.check_reordered_methods,
+            self.check_jobs,
+            self.check_sweep,
+        )
         for check in (*checks, self.check_registry, self.check_checkpoint, self.check_prepared_data):
             with self.subTest(check.__name__):
                 check()
@@ -144,8 +161,13 @@ class Release02(Stored):
 
     def check_sweep(self) -> None:
         self.call("troupe", "sweep", "resume", "sweep")
-        trials = [(trial["parameters"]["x"], trial["state"], trial["best"]) for trial in self.records("sweep", "trials", "sweep")]
-        self.assertEqual(trials, [(1, "complete", 11), (2, "complete", 10), (3, "complete", 11), (4, "complete", 14)])
+        trials = [
+            (trial["parameters"]["x"], trial["state"], trial["best"])
+            for trial in self.records("sweep", "trials", "sweep")
+        ]
+        self.assertEqual(
+            trials, [(1, "complete", 11), (2, "complete", 10), (3, "complete", 11), (4, "complete", 14)]
+        )
         # The release ran trials 1 to 3. Only the interrupted one runs again.
         self.assertEqual(sorted((ROOT / "trials.log").read_text().split()), ["1", "2", "3", "3", "4"])
 
@@ -158,7 +180,9 @@ class Release02(Stored):
             directory = ROOT / f"pulled{old['version']}"
             self.call("troupe", "model", "pull", f"line@{old['labels'][0]}", directory)
             (file,) = old["files"]
-            self.assertEqual(hashlib.sha256((directory / file["path"]).read_bytes()).hexdigest(), file["blob"])
+            self.assertEqual(
+                hashlib.sha256((directory / file["path"]).read_bytes()).hexdigest(), file["blob"]
+            )
 
     def infer(self, x: float) -> list[float]:
         def ready() -> list[dict]:
@@ -182,7 +206,9 @@ class Release02(Stored):
     def check_checkpoint(self) -> None:
         said = self.call("artifacts", "train", ROOT / "checkpoints", "40")
         self.assertIn("steps: 20 30 40\n", said)  # A resumed run first reports the step of its checkpoint.
-        self.assertAlmostEqual(float(said.split("result: ")[1].split()[0]), float(self.expected["slope"]), places=4)
+        self.assertAlmostEqual(
+            float(said.split("result: ")[1].split()[0]), float(self.expected["slope"]), places=4
+        )
 
     def check_prepared_data(self) -> None:
         self.assertRegex(self.expected["rows"], r"^[1-9]\d* rows of 8: \d")
@@ -194,12 +220,23 @@ class Release03(Release02):
 
     def test_queues_workflow_and_datasets_open(self) -> None:
         self.start_cluster()
-        for check in (self.check_queues, self.check_held_job, self.check_workflow, self.check_record_dataset, self.check_record_files):
+        for check in (
+            self.check_queues,
+            self.check_held_job,
+            self.check_workflow,
+            self.check_record_dataset,
+            self.check_record_files,
+        ):
             with self.subTest(check.__name__):
                 check()
 
     def check_queues(self) -> None:
-        self.assertIn("2h", self.call("troupe", "job", "submit", "--queue", "research", "--time-limit", "3h", "--", "true", status=1))
+        self.assertIn(
+            "2h",
+            self.call(
+                "troupe", "job", "submit", "--queue", "research", "--time-limit", "3h", "--", "true", status=1
+            ),
+        )
         self.call("troupe", "job", "submit", "--queue", "research", "--wait", "--", "true")
 
     def check_held_job(self) -> None:
@@ -215,7 +252,9 @@ class Release03(Release02):
         for command in ("resume", "run"):
             self.call("troupe", "workflow", command, "flow/workflow.yaml")
         # The release ran all three commands. Only the failed one runs again.
-        self.assertEqual((ROOT / "flow" / "steps.log").read_text().split(), ["count", "rate", "publish", "publish"])
+        self.assertEqual(
+            (ROOT / "flow" / "steps.log").read_text().split(), ["count", "rate", "publish", "publish"]
+        )
 
     def test_an_edit_before_the_upgrade_is_found_after_a_run_of_other_steps(self) -> None:
         self.start_cluster()
@@ -253,7 +292,9 @@ class Release03(Release02):
         # Two ranks wrote both checkpoints, and one rank resumes from them.
         said = self.call("training", "divided", ROOT / "divided", "8", "1")
         self.assertIn("steps: 4 6 8\n", said)
-        self.assertAlmostEqual(float(said.split("result: ")[1].split()[0]), float(self.expected["divided_loss"]), places=4)
+        self.assertAlmostEqual(
+            float(said.split("result: ")[1].split()[0]), float(self.expected["divided_loss"]), places=4
+        )
 
         loss = self.result("training", "finetune", "finetune.yaml", "parallel.ranks=1")
         self.assertAlmostEqual(float(loss), float(self.expected["fine_tuning_loss"]), places=4)
@@ -276,14 +317,19 @@ class Release03(Release02):
             self.assertEqual([{field: entry[field] for field in old[0]} for entry in now[: len(old)]], old)
 
         tokens = self.expected["tokens"]
-        self.assertRegex(self.call("troupe", "user", "whoami", TROUPE_TOKEN=tokens["alice"], TROUPE_TLS="1"), r"alice\b.*\buser\b")
+        self.assertRegex(
+            self.call("troupe", "user", "whoami", TROUPE_TOKEN=tokens["alice"], TROUPE_TLS="1"),
+            r"alice\b.*\buser\b",
+        )
         self.call("troupe", "drain", "n3", status=1, TROUPE_TOKEN=tokens["bob"])
         self.call("troupe", "user", "whoami", status=1, TROUPE_TOKEN=tokens["carol"])
 
         # A client that trusts the stored authority accepts the head, which renews its own certificate if that has expired.
         secure = urllib.request.HTTPSHandler(context=ssl.create_default_context(cadata=authority))
         link = re.search(r"https://\S+", self.call("troupe", "dashboard"))[0]
-        with urllib.request.build_opener(urllib.request.ProxyHandler({}), secure).open(link, timeout=60) as response:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({}), secure).open(
+            link, timeout=60
+        ) as response:
             self.assertEqual(response.status, 200)
 
 
@@ -306,8 +352,13 @@ class Release04(Release03):
         state = (ROOT / "run" / "run.json").read_text()
         (ROOT / "records.jsonl").write_text((ROOT / "records.jsonl").read_text().replace("note", "word"))
         self.call("troupe", "data", "prepare", "records.yaml")
-        said = self.call("training", "finetune", "finetune.yaml", "parallel.ranks=1", status=-signal.SIGABRT)  # It does not catch the error.
-        self.assertRegex(said, "step 4 whose training data differs.*an earlier release began the run.*each turn of a conversation")
+        said = self.call(
+            "training", "finetune", "finetune.yaml", "parallel.ranks=1", status=-signal.SIGABRT
+        )  # It does not catch the error.
+        self.assertRegex(
+            said,
+            "step 4 whose training data differs.*an earlier release began the run.*each turn of a conversation",
+        )
         self.assertEqual((ROOT / "run" / "run.json").read_text(), state)
 
     def check_notes(self) -> None:
@@ -321,8 +372,18 @@ class Release04(Release03):
 
     def test_layouts_exports_usage_and_caches_open(self) -> None:
         self.start_cluster()
-        checks = (self.check_layout_and_outbox, self.check_exported_state, self.check_usage, self.check_data_cache)
-        for check in (*checks, self.check_workflow_request, self.check_sweep_plan, self.check_saved_output_and_sweep_origin):
+        checks = (
+            self.check_layout_and_outbox,
+            self.check_exported_state,
+            self.check_usage,
+            self.check_data_cache,
+        )
+        for check in (
+            *checks,
+            self.check_workflow_request,
+            self.check_sweep_plan,
+            self.check_saved_output_and_sweep_origin,
+        ):
             with self.subTest(check.__name__):
                 check()
 
@@ -358,7 +419,9 @@ class Release04(Release03):
         self.assertIn("reused 1 cached blocks", from_blocks)
         for said in (from_dataset, from_blocks):
             self.assertIn(f"result: {self.expected['cached']}\n", said)
-        self.assertEqual(self.result("artifacts", "rows", self.expected["cached"]), self.expected["cached_rows"])
+        self.assertEqual(
+            self.result("artifacts", "rows", self.expected["cached"]), self.expected["cached_rows"]
+        )
 
     def check_workflow_request(self) -> None:
         """Without the stored parameter, the first step would run with the file's value."""
@@ -370,7 +433,9 @@ class Release04(Release03):
         """A plan of version 3 passes lists in Python's syntax, and causes no warning about the earlier readings."""
         said = self.call("troupe", "sweep", "resume", "tuning/sweep", "--trials", "2")
         self.assertNotIn("warning", said)
-        self.assertEqual((ROOT / "tuning" / "arguments.log").read_text().splitlines(), ["--flags=[True, None]"] * 2)
+        self.assertEqual(
+            (ROOT / "tuning" / "arguments.log").read_text().splitlines(), ["--flags=[True, None]"] * 2
+        )
 
     def check_saved_output_and_sweep_origin(self) -> None:
         said = self.call("troupe", "workflow", "run", "tuning/workflow.yaml", "--set", "rate=2", status=1)
@@ -384,7 +449,9 @@ class Release04(Release03):
 
     def check_interrupted_workflow(self) -> None:
         """The step's attempt file names the output that its next attempt must remove."""
-        controller = max(job["job"] for job in self.records("job", "list") if job["name"].startswith("workflow-"))
+        controller = max(
+            job["job"] for job in self.records("job", "list") if job["name"].startswith("workflow-")
+        )
         self.call("troupe", "job", "wait", controller)
         (step,) = self.records("workflow", "status", "running/workflow.yaml")
         self.assertEqual(step["state"], "succeeded")
@@ -408,6 +475,7 @@ class Release04(Release03):
     def test_head_starts_after_a_restore_by_the_release(self) -> None:
         self.env |= SHARED_CLUSTER | {"TROUPE_HOME": f"{ROOT}/restored"}
         self.check_restored_cluster()
+
 
 if __name__ == "__main__":
     unittest.main()

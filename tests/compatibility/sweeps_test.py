@@ -29,8 +29,14 @@ COMMON = {
 }
 SWEEPS = {
     "bayes": {"metric": {"name": "loss"}, "troupe": {"searcher": "bayes", "concurrency": 1}},
-    "pareto": {"metrics": [{"name": "loss"}, {"name": "size"}], "troupe": {"searcher": "bayes", "concurrency": 1}},
-    "asha": {"metric": {"name": "loss"}, "troupe": {"searcher": "tpe", "concurrency": 1, "stopping": {"type": "asha", "max": 3}}},
+    "pareto": {
+        "metrics": [{"name": "loss"}, {"name": "size"}],
+        "troupe": {"searcher": "bayes", "concurrency": 1},
+    },
+    "asha": {
+        "metric": {"name": "loss"},
+        "troupe": {"searcher": "tpe", "concurrency": 1, "stopping": {"type": "asha", "max": 3}},
+    },
 }
 
 
@@ -60,8 +66,14 @@ class Sweeps(unittest.TestCase):
                 self.assertNotIn("changed", output)
                 self.assertIn("may have read loss differently", output)
                 # The list keeps the format that the sweep's earlier trials got.
-                self.assertEqual(ran.read_text().splitlines(), [f"{number} --flags=[true,null]" for number in range(INTERRUPTED, TRIALS + 1)])
-                old, new = ([json.loads(line) for line in (path / "trials.jsonl").read_text().splitlines()] for path in (JOURNALS / name, out))
+                self.assertEqual(
+                    ran.read_text().splitlines(),
+                    [f"{number} --flags=[true,null]" for number in range(INTERRUPTED, TRIALS + 1)],
+                )
+                old, new = (
+                    [json.loads(line) for line in (path / "trials.jsonl").read_text().splitlines()]
+                    for path in (JOURNALS / name, out)
+                )
                 for before, after in zip(old[:-1], new):
                     after["pareto"] = before.get("pareto")  # Later trials change the front.
                     self.assertEqual({key: after[key] for key in before}, before)

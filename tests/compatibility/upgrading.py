@@ -16,7 +16,9 @@ from support.waiting import wait_until
 
 HERE = Path(__file__).resolve().parent
 # Not every release has every program, and `training` needs libtorch.
-PROGRAMS = {"troupe": "troupe"} | {name: f"compatibility_{name}" for name in ("accounts", "artifacts", "training")}
+PROGRAMS = {"troupe": "troupe"} | {
+    name: f"compatibility_{name}" for name in ("accounts", "artifacts", "training")
+}
 # Stored state contains absolute paths, such as those of executables, so it must be opened where it was written.
 # A lock makes concurrent runs take turns.
 ROOT = Path("/tmp/troupe-sample")
@@ -92,7 +94,9 @@ class Upgrading(ClusterCase):
         file = (ROOT / "exported.safetensors").read_bytes()
         (ROOT / "exported.safetensors").unlink()
         start = 8 + int.from_bytes(file[:8], "little")
-        tensors = {name: tensor for name, tensor in json.loads(file[8:start]).items() if name != "__metadata__"}
+        tensors = {
+            name: tensor for name, tensor in json.loads(file[8:start]).items() if name != "__metadata__"
+        }
         return {name: file[start:][slice(*tensor["data_offsets"])].hex() for name, tensor in tensors.items()}
 
     def actor(self, name: str) -> dict:
@@ -100,7 +104,9 @@ class Upgrading(ClusterCase):
 
     def reason_for_waiting(self, name: str, pattern: str) -> str:
         """Waits for a reason that matches. An actor that cannot start has no reason during each new attempt."""
-        return wait_until(lambda: re.search(pattern, self.actor(name)["waiting"]), lambda: str(self.actor(name))).string
+        return wait_until(
+            lambda: re.search(pattern, self.actor(name)["waiting"]), lambda: str(self.actor(name))
+        ).string
 
     def crash(self, *processes: object, survivors: Sequence[int] = ()) -> None:
         """Stops processes without a shutdown, in which release 0.1 would delete its durable actors. Waits for their children.
@@ -113,7 +119,10 @@ class Upgrading(ClusterCase):
         for pid in survivors:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
-        wait_until(lambda: not any(map(is_running, family)), lambda: f"still running: {list(filter(is_running, family))}")
+        wait_until(
+            lambda: not any(map(is_running, family)),
+            lambda: f"still running: {list(filter(is_running, family))}",
+        )
 
 
 def with_descendants(pids: Sequence[int]) -> list[int]:

@@ -17,10 +17,29 @@ from support.waiting import wait_until
 
 import bucket
 from interface.entries import order
-from upgrading import DETACHED_ACTORS, GATEWAY_PORT, ROOT, SHARED_CLUSTER, SHARED_NODE, Upgrading, with_descendants
+from upgrading import (
+    DETACHED_ACTORS,
+    GATEWAY_PORT,
+    ROOT,
+    SHARED_CLUSTER,
+    SHARED_NODE,
+    Upgrading,
+    with_descendants,
+)
 
 STORED = ("expected.json", "home", "n2", "sweep", "trial", "trials.log", "attempts.log", "checkpoints")
-STORED += ("shared", "flow", "records.jsonl", "records.yaml", "shards.yaml", "shards", "base", "finetune.yaml", "run", "divided")
+STORED += (
+    "shared",
+    "flow",
+    "records.jsonl",
+    "records.yaml",
+    "shards.yaml",
+    "shards",
+    "base",
+    "finetune.yaml",
+    "run",
+    "divided",
+)
 STORED += ("notes.state", "tuning", "running", "cluster.backup", "restored")
 # Only the head's copy of the detached actors' executable is larger. Without it, they restart from the installed program.
 MAX_FILE_SIZE = 4 << 20
@@ -127,7 +146,9 @@ class Writer(Upgrading):
             self.write_usage()
             self.start_long_workflow()
             self.job_processes = with_descendants([node.pid for node in nodes])
-        self.expected["actors"] = [actor for actor in self.listed("actors") if actor["name"] in DETACHED_ACTORS]
+        self.expected["actors"] = [
+            actor for actor in self.listed("actors") if actor["name"] in DETACHED_ACTORS
+        ]
         self.crash(head, *nodes, survivors=self.job_processes)
         (ROOT / "expected.json").write_text(json.dumps(self.expected, indent=1))
         self.archive.parent.mkdir(exist_ok=True)
@@ -151,24 +172,60 @@ class Writer(Upgrading):
         wait_until(lambda: len(list(ROOT.rglob("snapshot"))) == 3)
 
     def write_jobs(self) -> None:
-        self.call("troupe", "job", "submit", "--name", "greets", "--node", "n1", "--wait", "--", "echo", "hello")
-        self.call("troupe", "job", "submit", "--name", "fails", "--retries", "1", "--wait", "--", "sh", "-c", "exit 3", status=3)
+        self.call(
+            "troupe", "job", "submit", "--name", "greets", "--node", "n1", "--wait", "--", "echo", "hello"
+        )
+        self.call(
+            "troupe",
+            "job",
+            "submit",
+            "--name",
+            "fails",
+            "--retries",
+            "1",
+            "--wait",
+            "--",
+            "sh",
+            "-c",
+            "exit 3",
+            status=3,
+        )
         self.expected["jobs"] = self.records("job", "list")
 
     def start_long_job(self) -> None:
         """The job still runs when the cluster is killed. Its next attempt finishes, because `hold` is not packed."""
         (ROOT / "hold").touch()
         script = "echo $PPID $$ >job.pids; echo ran >>attempts.log; if [ -e hold ]; then exec sleep 600; fi"
-        self.call("troupe", "job", "submit", "--name", "interrupted", "--node", "n2", "--retries", "1", "--", "sh", "-c", script)
+        self.call(
+            "troupe",
+            "job",
+            "submit",
+            "--name",
+            "interrupted",
+            "--node",
+            "n2",
+            "--retries",
+            "1",
+            "--",
+            "sh",
+            "-c",
+            script,
+        )
         wait_until(lambda: (ROOT / "attempts.log").exists() and (ROOT / "attempts.log").read_text())
         wait_until(lambda: any(job["state"] == "running" for job in self.records("job", "list")))
-        self.job_processes = [int(pid) for pid in (ROOT / "job.pids").read_text().split()]  # Its supervisor and its command.
+        self.job_processes = [
+            int(pid) for pid in (ROOT / "job.pids").read_text().split()
+        ]  # Its supervisor and its command.
 
     def write_usage(self) -> None:
-        self.call("troupe", "job", "submit", "--name", "measured", "--queue", "research", "--wait", "--", "true")
+        self.call(
+            "troupe", "job", "submit", "--name", "measured", "--queue", "research", "--wait", "--", "true"
+        )
         (job,) = [job["job"] for job in self.records("job", "list") if job["name"] == "measured"]
         (self.expected["job_status"],) = self.records("job", "status", job)
-        (self.expected["usage"],) = [row for row in self.records("job", "usage") if row["queue"] == "research"]
+        (self.expected["usage"],) = [
+            row for row in self.records("job", "usage") if row["queue"] == "research"
+        ]
 
     def write_sweep(self) -> None:
         """Interrupts a sweep of four trials during the third."""
@@ -176,7 +233,18 @@ class Writer(Upgrading):
         (ROOT / "trial").chmod(0o755)
         (ROOT / "hold").touch()
         (ROOT / "trials.log").touch()
-        options = ["--metric", "loss", "--goal", "minimize", "--searcher", "grid", "--concurrency", "1", "--out", "sweep"]
+        options = [
+            "--metric",
+            "loss",
+            "--goal",
+            "minimize",
+            "--searcher",
+            "grid",
+            "--concurrency",
+            "1",
+            "--out",
+            "sweep",
+        ]
         sweep = self.start("troupe", "sweep", "run", "./trial", "x=1,2,3,4", *options)
         wait_until(lambda: (ROOT / "trials.log").read_text().split() == ["1", "2", "3"], sweep.output)
         self.call("troupe", "sweep", "stop", "sweep")
@@ -188,7 +256,9 @@ class Writer(Upgrading):
 
     def write_prepared_data(self) -> None:
         (ROOT / "texts").mkdir()
-        (ROOT / "texts" / "fox.txt").write_text("The quick brown fox jumps over the lazy dog, and the dog sleeps on.\n")
+        (ROOT / "texts" / "fox.txt").write_text(
+            "The quick brown fox jumps over the lazy dog, and the dog sleeps on.\n"
+        )
         self.expected["prepared"] = self.result("artifacts", "prepare", "texts")
         self.expected["rows"] = self.result("artifacts", "rows", self.expected["prepared"])
 
@@ -200,7 +270,17 @@ class Writer(Upgrading):
     def write_deployment(self) -> None:
         for version, factor, label in ((1, "2", "stable"), (2, "5", "canary")):
             self.call("artifacts", "model", "line.model", factor)
-            self.call("troupe", "model", "push", "line", "line.model", "--label", label, "--fact", f"factor={factor}")
+            self.call(
+                "troupe",
+                "model",
+                "push",
+                "line",
+                "line.model",
+                "--label",
+                label,
+                "--fact",
+                f"factor={factor}",
+            )
             self.call("troupe", "serve", "deploy", f"line@{version}", "--port", GATEWAY_PORT)
         self.expected["models"] = self.records("model", "list")
 
@@ -218,7 +298,9 @@ class Writer(Upgrading):
     def write_workflow(self) -> None:
         """The last step fails. It succeeds later, because `hold` is not packed."""
         (ROOT / "flow").mkdir()
-        untracked = "untracked: [../hold]\n" if self.is_since("0.4") else ""  # It would be an input of the step that names it.
+        untracked = (
+            "untracked: [../hold]\n" if self.is_since("0.4") else ""
+        )  # It would be an input of the step that names it.
         (ROOT / "flow" / "workflow.yaml").write_text(WORKFLOW + untracked)
         (ROOT / "hold").touch()
         self.call("troupe", "workflow", "run", "flow/workflow.yaml", status=1)
@@ -243,29 +325,41 @@ class Writer(Upgrading):
         (ROOT / "base").mkdir()
         (ROOT / "base" / "config.json").write_text(json.dumps(ARCHITECTURE))
         (ROOT / "base" / "tokenizer_config.json").write_text("{}")
-        (ROOT / "records.jsonl").write_text("".join(json.dumps({"text": f"note {number}", "number": number}) + "\n" for number in range(8)))
+        (ROOT / "records.jsonl").write_text(
+            "".join(json.dumps({"text": f"note {number}", "number": number}) + "\n" for number in range(8))
+        )
         (ROOT / "records.yaml").write_text(PIPELINE)
         self.call("troupe", "data", "prepare", "records.yaml")
         self.expected["dataset"] = self.records("data", "show", "notes")
         self.expected["dataset_row"] = self.records("data", "show", "notes", "--row", "1")
-        (ROOT / "shards.yaml").write_text("{input: records.jsonl, output: {directory: shards, format: jsonl}}")
+        (ROOT / "shards.yaml").write_text(
+            "{input: records.jsonl, output: {directory: shards, format: jsonl}}"
+        )
         self.call("troupe", "data", "prepare", "shards.yaml")
 
     def write_sharded_checkpoints(self) -> None:
-        self.expected["divided_loss"] = self.result("training", "divided", ROOT / "uninterrupted_divided", "8", "2")
+        self.expected["divided_loss"] = self.result(
+            "training", "divided", ROOT / "uninterrupted_divided", "8", "2"
+        )
         self.assertIn("steps: 2 4\n", self.call("training", "divided", ROOT / "divided", "4", "2"))
         self.expected["exports"] = {"divided": self.exported_tensors("divided")}
 
     def write_fine_tuning_run(self) -> None:
         """Pauses the run halfway, as a sweep would."""
         (ROOT / "finetune.yaml").write_text(FINE_TUNING)
-        self.expected["fine_tuning_loss"] = self.result("training", "finetune", "finetune.yaml", "output=uninterrupted_run")
+        self.expected["fine_tuning_loss"] = self.result(
+            "training", "finetune", "finetune.yaml", "output=uninterrupted_run"
+        )
         self.call("training", "finetune", "finetune.yaml", TROUPE_UNTIL="4")
         self.expected["exports"]["run/checkpoints"] = self.exported_tensors("run/checkpoints")
 
     def add_user(self, name: str, role: str) -> str:
         """Returns the user's token, which is the only line of the output that has no space."""
-        (token,) = [line for line in self.call("troupe", "user", "add", name, "--role", role).splitlines() if " " not in line]
+        (token,) = [
+            line
+            for line in self.call("troupe", "user", "add", name, "--role", role).splitlines()
+            if " " not in line
+        ]
         return token
 
     def write_users_and_certificates(self) -> None:

@@ -27,16 +27,25 @@ class BrowserActions:
 
     def click(self, selector: str) -> None:
         """Finds and clicks the element in one script, because the page may change between two calls."""
-        wait_until(lambda: self.browser.execute_script("const it = document.querySelector(arguments[0]); it?.click(); return !!it", selector))
+        wait_until(
+            lambda: self.browser.execute_script(
+                "const it = document.querySelector(arguments[0]); it?.click(); return !!it", selector
+            )
+        )
 
     def view(self, name: str, expected: str) -> None:
         self.shows(expected)
         if SCREENSHOTS:
             self.browser.execute_script("document.activeElement.blur()")
             for scheme, suffix in (("dark", "-dark"), ("light", "")):
-                self.browser.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
+                self.browser.execute_cdp_cmd(
+                    "Emulation.setEmulatedMedia",
+                    {"features": [{"name": "prefers-color-scheme", "value": scheme}]},
+                )
                 self.browser.execute_script("document.dispatchEvent(new Event('visibilitychange'))")
-                self.browser.set_window_size(1200, 200 + min(1200, self.browser.execute_script("return document.body.scrollHeight")))
+                self.browser.set_window_size(
+                    1200, 200 + min(1200, self.browser.execute_script("return document.body.scrollHeight"))
+                )
                 time.sleep(0.5)
                 self.browser.find_element("tag name", "body").screenshot(f"{SCREENSHOTS}/{name}{suffix}.png")
 

@@ -36,8 +36,12 @@ os.environ["TROUPE_USER"] = "user@login"
 class Browser(BrowserCase):
     def jobs_are_followed_and_stopped(self) -> None:
         self.go("jobs")
-        Path("train").write_text("echo '<b>first</b>'; until [ -e on ]; do sleep 0.1; done; echo second; sleep 1000")
-        number = json.loads(troupe("job", "submit", "--json", "--name", "training", "--gpus", "2", "--", "sh", "train").stdout)["job"]
+        Path("train").write_text(
+            "echo '<b>first</b>'; until [ -e on ]; do sleep 0.1; done; echo second; sleep 1000"
+        )
+        number = json.loads(
+            troupe("job", "submit", "--json", "--name", "training", "--gpus", "2", "--", "sh", "train").stdout
+        )["job"]
         self.shows("training\trunning")  # without a page reload
         self.browser.find_element("id", "search").send_keys("training")
         self.shows("1 result\n")
@@ -46,17 +50,35 @@ class Browser(BrowserCase):
         Path("on").touch()
         self.shows("second")
         troupe("job", "submit", "--gpus", "1", "--", "true")
-        for name, expected in (("nodes", "85 %"), ("queues", "default"), ("gangs", "1 result\n"), ("jobs", "true\twaiting")):
+        for name, expected in (
+            ("nodes", "85 %"),
+            ("queues", "default"),
+            ("gangs", "1 result\n"),
+            ("jobs", "true\twaiting"),
+        ):
             self.go(name)
             self.view(name, expected)
         self.confirm(f"Stop {number}")
         wait_until(lambda: "stopped" in troupe("job", "list").stdout)
 
     def an_array_is_one_row(self) -> None:
-        array = json.loads(troupe("job", "submit", "--json", "--name", "many", "--hold", "--array", "1-1200", "--", "true").stdout)["job"]
-        number = json.loads(troupe("job", "submit", "--json", "--gpus", "1", "--", "sleep", "1000").stdout)["job"]
+        array = json.loads(
+            troupe(
+                "job", "submit", "--json", "--name", "many", "--hold", "--array", "1-1200", "--", "true"
+            ).stdout
+        )["job"]
+        number = json.loads(troupe("job", "submit", "--json", "--gpus", "1", "--", "sleep", "1000").stdout)[
+            "job"
+        ]
         self.go("overview")
-        wait_until(lambda: self.browser.execute_script("return document.querySelector('.rack .gpu:not(.free)')?.textContent") == str(number))
+        wait_until(
+            lambda: (
+                self.browser.execute_script(
+                    "return document.querySelector('.rack .gpu:not(.free)')?.textContent"
+                )
+                == str(number)
+            )
+        )
         self.click('#groups a[href="#jobs"]')
         self.shows("many[*]\twaiting")
         self.view("arrays", "1200 jobs: 1200 waiting")
@@ -68,7 +90,11 @@ class Browser(BrowserCase):
 
     def a_job_has_a_page(self) -> None:
         script = r"printf '\033[31m<i>red</i>\033[0m alert\n'; echo line $((6 * 7)); exit 3"
-        number = json.loads(troupe("job", "submit", "--json", "--name", "<b>broken</b>", "--hold", "--", "sh", "-c", script).stdout)["job"]
+        number = json.loads(
+            troupe(
+                "job", "submit", "--json", "--name", "<b>broken</b>", "--hold", "--", "sh", "-c", script
+            ).stdout
+        )["job"]
         self.go("jobs?q=broken")
         self.click(f'td a[href="#job?id={number}"]')
         self.shows(f"Job {number}: <b>broken</b>")
@@ -90,7 +116,9 @@ class Browser(BrowserCase):
         self.go("actors?q=loop")
         self.shows("1 result\n")
         self.go("actors?q=loop&sort=actor")
-        wait_until(lambda: self.browser.execute_script("return document.querySelector('td a').href.includes('sort')"))
+        wait_until(
+            lambda: self.browser.execute_script("return document.querySelector('td a').href.includes('sort')")
+        )
         self.browser.execute_script("document.querySelector('td button').focus()")
         self.start_watched("loop <i>too</i>")
         self.shows("<i>too</i>")
@@ -122,16 +150,25 @@ class Browser(BrowserCase):
             self.assertEqual(serving.fetch(address, IMAGE)[0], 200)
             time.sleep(0.01 * (1 - done / requests))
         self.view("deployments", f"\t{requests}\t0\thttp")
-        wait_until(lambda: [chart["points"] > 0 for chart in self.browser.execute_script(CHARTS)] == [True, True])
+        wait_until(
+            lambda: [chart["points"] > 0 for chart in self.browser.execute_script(CHARTS)] == [True, True]
+        )
 
     def language_models_have_their_tokens(self) -> None:
         serving.push("echo", {"model.py": "def generate(model, request):\n    yield from 'abc'"})
         root = serving.deploy(serving.python_config("echo")).split("/v2/")[0]
-        self.assertEqual(serving.fetch(root + "/v1/completions", {"model": "echo", "prompt": "two words", "stream": True})[0], 200)
+        self.assertEqual(
+            serving.fetch(root + "/v1/completions", {"model": "echo", "prompt": "two words", "stream": True})[
+                0
+            ],
+            200,
+        )
         self.go("language_models")
         self.shows("echo\t1\t1\t0\t0\t")
         self.shows(" ms\t")
-        wait_until(lambda: [chart["points"] > 0 for chart in self.browser.execute_script(CHARTS)] == [True, True])
+        wait_until(
+            lambda: [chart["points"] > 0 for chart in self.browser.execute_script(CHARTS)] == [True, True]
+        )
         self.click("td a")
         self.shows("none\techo\t1\t2\t3\t")
 
@@ -153,19 +190,43 @@ class Browser(BrowserCase):
 
     def an_empty_cluster_explains_itself(self) -> None:
         self.view("empty-overview", "Nothing is running.")
-        for name, expected in (("trainings", "MFU"), ("workflows", "Workflow\tStep"), ("autoscaler", "does not autoscale"), ("node?name=x", "no node named x"), ("training?id=x", "not known")):
+        for name, expected in (
+            ("trainings", "MFU"),
+            ("workflows", "Workflow\tStep"),
+            ("autoscaler", "does not autoscale"),
+            ("node?name=x", "no node named x"),
+            ("training?id=x", "not known"),
+        ):
             self.go(name)
             self.view("empty-" + name.split("?")[0], expected)
 
     def the_overview_shows_the_job_of_each_gpu(self) -> None:
         for name in ("gpu-1a", "gpu-1b", "gpu-2a", "gpu-2b"):
-            self.add_node(name, "--cpus", "8", "--gpus", "8", "--price", "20", "--label", f"rack={name[4]}", **WITH_GPUS)
-        self.add_node("gpu-3a", "--cpus", "8", "--gpus", "8", "--label", "rack=3", "--health-check", "echo ib0 is down; false", "--health-check-interval", "1s")
+            self.add_node(
+                name, "--cpus", "8", "--gpus", "8", "--price", "20", "--label", f"rack={name[4]}", **WITH_GPUS
+            )
+        self.add_node(
+            "gpu-3a",
+            "--cpus",
+            "8",
+            "--gpus",
+            "8",
+            "--label",
+            "rack=3",
+            "--health-check",
+            "echo ib0 is down; false",
+            "--health-check-interval",
+            "1s",
+        )
         self.shows("gpu-3a is out of service")
         title = "pretrain" if SCREENSHOTS else "<i>pretrain</i>"
         submit = ("job", "submit", "--json", "--require-topology", "rack")
-        number = json.loads(troupe(*submit, "--name", title, "--nodes", "2", "--gpus", "8", "--", "sleep", "1000").stdout)["job"]
-        training = self.start("health_probe", "train", "ranks=3 gpus=2 ms=5 steps=100000 dir=run every=100 peers=50 until_stop")
+        number = json.loads(
+            troupe(*submit, "--name", title, "--nodes", "2", "--gpus", "8", "--", "sleep", "1000").stdout
+        )["job"]
+        training = self.start(
+            "health_probe", "train", "ranks=3 gpus=2 ms=5 steps=100000 dir=run every=100 peers=50 until_stop"
+        )
         self.go("trainings")
         self.view("trainings", "run\trunning")
         self.click("td a")
@@ -193,7 +254,9 @@ class Browser(BrowserCase):
         self.assertFalse(self.browser.find_elements("css selector", "#list td.state.failed"))
 
     def workflows_show_their_steps(self) -> None:
-        Path("flow.yaml").write_text("steps: {prepare: {command: 'true'}, fit: {command: exit 4, after: [prepare]}}")
+        Path("flow.yaml").write_text(
+            "steps: {prepare: {command: 'true'}, fit: {command: exit 4, after: [prepare]}}"
+        )
         troupe("workflow", "run", "flow.yaml", status=None)
         self.go("workflows")
         self.shows("flow.yaml\tprepare\tsucceeded")
@@ -207,9 +270,21 @@ class Browser(BrowserCase):
             "b-bad-chart": good | {"history": [None, [1, 0.1, 0.2]]},
             "c-bad-cell": good | {"replicas": {"toString": 1}},
         }
-        arguments = [word for key, record in records.items() for word in ("deployments", key, json.dumps(record))]
+        arguments = [
+            word for key, record in records.items() for word in ("deployments", key, json.dumps(record))
+        ]
         trial = {"state": "complete", "best": 1, "curve": [[1, 1]], "parameters": {"rate": 3}}
-        arguments += ["sweeps", "odd", json.dumps({"metric": "loss", "trials": 2}), "trials odd", "1", json.dumps(trial), "trials odd", "2", "{}"]
+        arguments += [
+            "sweeps",
+            "odd",
+            json.dumps({"metric": "loss", "trials": 2}),
+            "trials odd",
+            "1",
+            json.dumps(trial),
+            "trials odd",
+            "2",
+            "{}",
+        ]
         program = self.start_watched("notes", *arguments)
         self.go("trials?sweep=odd")
         self.shows('Skipped 1 malformed status record. The first has the key "2".')
@@ -241,7 +316,9 @@ class Browser(BrowserCase):
         self.trials_show_how_they_ended()
         self.workflows_show_their_steps()
         self.the_overview_shows_the_job_of_each_gpu()
-        self.assertEqual([entry for entry in self.browser.get_log("browser") if entry["level"] == "SEVERE"], [])
+        self.assertEqual(
+            [entry for entry in self.browser.get_log("browser") if entry["level"] == "SEVERE"], []
+        )
 
 
 if __name__ == "__main__":

@@ -21,8 +21,13 @@ class Events(MonitoringCase):
         wait_until(lambda: listed("events", "--failed", "watched badly"))
         (event,) = listed("events", "--failed", "--since", "1h", "watched badly")
         self.assertIn("crashed", event["causes"][0])
-        self.assertEqual((event["kind"], event["user"].split("@")[0]), ("job", pwd.getpwuid(os.getuid()).pw_name))
-        self.assertEqual([(one["kind"], one["what"]) for one in listed("events", "watched well")], [("job", "has ended"), ("actor", "has ended")])
+        self.assertEqual(
+            (event["kind"], event["user"].split("@")[0]), ("job", pwd.getpwuid(os.getuid()).pw_name)
+        )
+        self.assertEqual(
+            [(one["kind"], one["what"]) for one in listed("events", "watched well")],
+            [("job", "has ended"), ("actor", "has ended")],
+        )
         self.assertIn("watched badly", troupe("list", "jobs", "--state", "ended").stdout)
 
     def test_a_submitted_command_that_fails(self) -> None:
@@ -35,12 +40,19 @@ class Events(MonitoringCase):
         troupe("sweep", "run", "false", "x=1,2", status=None)
         serving.push("broken", {"model.py": "raise RuntimeError('it is broken')"})
         troupe("serve", "deploy", "broken", "--port", "0", status=None)
-        wait_until(lambda: all(expected in troupe("events", "--failed").stdout for expected in ("2 of 2 trials failed", "deploying broken")))
+        wait_until(
+            lambda: all(
+                expected in troupe("events", "--failed").stdout
+                for expected in ("2 of 2 trials failed", "deploying broken")
+            )
+        )
 
     def test_restarts_have_their_cause_and_a_loop_raises_an_alert(self) -> None:
         program = self.start_watched("loop", "3")
         self.assertEqual([one["what"] for one in listed("events", "status", "7")], ["restarts"] * 3)
-        self.assertRegex(troupe("status").stdout, r"alert: actor .*Model loop.* is in a restart loop.*status 7")
+        self.assertRegex(
+            troupe("status").stdout, r"alert: actor .*Model loop.* is in a restart loop.*status 7"
+        )
         self.assertEqual(metric('troupe_alarms{cause="restart_loop"}'), 1)
         program.communicate()
         wait_until(lambda: "restart loop" not in troupe("status").stdout)
@@ -60,7 +72,9 @@ class Events(MonitoringCase):
         self.assertIn("restarting", troupe("list", "actors", "--state", "running", status=None).stderr)
 
     def test_an_idle_gpu_has_an_alert_and_a_cost_until_its_node_is_lost(self) -> None:
-        node = self.add_node("dear", "--cpus", "4", "--gpus", "2", "--gpu-idle", "1ms", "--price", "3600", **WITH_GPUS)
+        node = self.add_node(
+            "dear", "--cpus", "4", "--gpus", "2", "--gpu-idle", "1ms", "--price", "3600", **WITH_GPUS
+        )
         self.start_watched("gpu")
         job = next(one["job"] for one in listed("list", "actors", "--node", "dear") if one["name"] == "gpu")
         wait_until(lambda: f"GPU 0 of node dear is reserved by job {job}" in troupe("status").stdout)

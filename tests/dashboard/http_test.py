@@ -25,7 +25,9 @@ class Session:
         headers = {"Cookie": self.cookie, "Content-Type": "application/json"} | fields
         data = None if body is None else json.dumps(body).encode()
         try:
-            with urllib.request.urlopen(urllib.request.Request(self.base_url + path, data, headers), timeout=30) as response:
+            with urllib.request.urlopen(
+                urllib.request.Request(self.base_url + path, data, headers), timeout=30
+            ) as response:
                 return response.status, response.read().decode()
         except urllib.error.HTTPError as refused:
             return refused.code, refused.read().decode()
@@ -54,7 +56,9 @@ class Http(unittest.TestCase):
             names = [row["name"] for row in session.rows(f"{view}?sort=-name")]
             self.assertEqual(names, sorted(names, key=str, reverse=True))
         wait_until(lambda: "hello" in session.fetch(f"/api/logs?target=job:{number}")[1])
-        self.assertEqual(session.fetch("/api/kill", {"target": f"job:{number}"}, **{"Content-Type": "text/plain"})[0], 400)
+        self.assertEqual(
+            session.fetch("/api/kill", {"target": f"job:{number}"}, **{"Content-Type": "text/plain"})[0], 400
+        )
         self.assertEqual(session.fetch("/api/kill", {"target": f"job:{number}"})[0], 200)
         wait_until(lambda: job(number)["state"] == "failed")
         self.assertIn("nobody", session.fetch("/api/kill", {"target": "nobody"})[1])
@@ -65,7 +69,9 @@ class Http(unittest.TestCase):
         troupe("job", "wait", number, status=3)
         text = session.fetch(f"/api/job?id={number}")[1]
         self.assertNotIn("made-up-secret", text)
-        self.assertEqual([(one["cause"], one["status"]) for one in json.loads(text)["history"]], [("exited", 3)])
+        self.assertEqual(
+            [(one["cause"], one["status"]) for one in json.loads(text)["history"]], [("exited", 3)]
+        )
         (row,) = session.rows(f"jobs?phase=failed&job={number}")
         self.assertEqual((row["phase"], row["state"], row["queue"]), ("ended", "failed", "default"))
         log = session.fetch(f"/api/logs?target=job:{number}")[1].splitlines()
@@ -73,7 +79,9 @@ class Http(unittest.TestCase):
         self.assertEqual(log[-1], "20000")
         self.assertEqual(len(session.fetch(f"/api/logs?target=job:{number}&all=1")[1].splitlines()), 20000)
         self.assertIn("not found", session.fetch("/api/job?id=999999")[1])
-        self.assertEqual([session.fetch(f"/api/job?id={word}")[0] for word in ("999999", "x", f"{number}_1")], [404] * 3)
+        self.assertEqual(
+            [session.fetch(f"/api/job?id={word}")[0] for word in ("999999", "x", f"{number}_1")], [404] * 3
+        )
         self.assertEqual(session.fetch(f"/api/logs?target=job:{number}_1&all=1")[0], 503)
 
     def test_the_default_icon_is_not_an_error(self) -> None:
@@ -96,9 +104,15 @@ class Http(unittest.TestCase):
         troupe("run", "hello")
         (row,) = [row for row in session.rows("jobs?sort=-job") if row.get("array") == int(array)]
         self.assertEqual((row["job"], row["members"], row["state"]), (int(array), 2500, "waiting"))
-        self.assertEqual([row["job"] for row in session.rows("gangs") if row["job"] >= int(array)], [int(array)])
+        self.assertEqual(
+            [row["job"] for row in session.rows("gangs") if row["job"] >= int(array)], [int(array)]
+        )
         first = json.loads(session.fetch(f"/api/jobs?sort=-job&array={array}")[1])
-        numbers = [row["job"] for page in range(first["pages"]) for row in session.rows(f"jobs?sort=-job&array={array}&page={page + 1}")]
+        numbers = [
+            row["job"]
+            for page in range(first["pages"])
+            for row in session.rows(f"jobs?sort=-job&array={array}&page={page + 1}")
+        ]
         self.assertEqual(numbers, sorted(set(numbers), reverse=True))
         self.assertEqual(len(numbers), first["total"])
         self.assertEqual(len(numbers), 2500)
@@ -123,11 +137,15 @@ class Http(unittest.TestCase):
     def test_metrics_require_the_token(self) -> None:
         session = Session()
         self.assertEqual(session.fetch("/metrics")[0], 401)
-        status, text = session.fetch("/metrics", Authorization="Bearer " + os.environ["TROUPE_TOKEN"], Cookie="")
+        status, text = session.fetch(
+            "/metrics", Authorization="Bearer " + os.environ["TROUPE_TOKEN"], Cookie=""
+        )
         self.assertEqual(status, 200)
         self.assertIn('troupe_nodes{state="alive"} 1\n', text)
         for line in text.splitlines():
-            self.assertRegex(line, r'^(# (HELP|TYPE) troupe_\w+ .+|troupe_\w+(\{(\w+="([^"\\]|\\.)*",?)+\})? [-+.e\d]+)$')
+            self.assertRegex(
+                line, r'^(# (HELP|TYPE) troupe_\w+ .+|troupe_\w+(\{(\w+="([^"\\]|\\.)*",?)+\})? [-+.e\d]+)$'
+            )
 
 
 if __name__ == "__main__":

@@ -54,5 +54,18 @@ class MonitoringCase(AttachedCase):
     def sweep(self, trials, *options):
         """Starts a sweep of the digits example, which writes to the directory `sweep`."""
         file, program = TOP / "examples/sweep_digits/sweep.yaml", shutil.which("sweep_digits")
-        command = ["troupe", "sweep", "run", file, "--out", "sweep", "--trials", trials, "--concurrency", "1", "--set", f"program={program}"]
+        command = [
+            "troupe",
+            "sweep",
+            "run",
+            file,
+            "--out",
+            "sweep",
+            "--trials",
+            trials,
+            "--concurrency",
+            "1",
+            "--set",
+            f"program={program}",
+        ]
         return self.start(*command, *options, stdout=subprocess.DEVNULL)

@@ -1,6 +1,6 @@
 """Measures the dashboard with 10,000 actors and a running sweep that has completed 5,000 trials:
 
-    tests/run --bin build/release/bin --cluster tests/dashboard/scale.py
+tests/run --bin build/release/bin --cluster tests/dashboard/scale.py
 """
 
 import os
@@ -34,9 +34,15 @@ class Scale(BrowserCase):
         sweep = "troupe sweep run sh 'a=uniform(0,1)' 'b=int(1,64)' c=x,y --searcher random --metric loss --out s --trials 9999 --set 'command=[sh, trial]'"
         self.start_watched("crowd", "10000")
         self.start("sh", "-c", f"exec {sweep} >/dev/null")
-        wait_until(lambda: metric(f'troupe_sweep_trials{{state="complete",sweep="{self.directory}/s"}}') >= 5000)
+        wait_until(
+            lambda: metric(f'troupe_sweep_trials{{state="complete",sweep="{self.directory}/s"}}') >= 5000
+        )
         trials = "trials?" + urllib.parse.urlencode({"sweep": self.directory / "s"})
-        base_url, head, windows = troupe("dashboard").stdout.split("/open")[0], listed("status")["head_pid"], {}
+        base_url, head, windows = (
+            troupe("dashboard").stdout.split("/open")[0],
+            listed("status")["head_pid"],
+            {},
+        )
         self.browser.get("about:blank")
         for view in ("nodes", "actors", "actors?q=model&sort=-memory", trials, trials + "&sort=-trial"):
             self.browser.switch_to.new_window("window")
@@ -51,7 +57,9 @@ class Scale(BrowserCase):
             self.browser.switch_to.window(window)
             first, *later = self.browser.execute_script("return shown")
             times = [length for _, length in later]
-            print(f"first view {sum(first):4.0f} ms; {len(times)} updates, median {statistics.median(times):3.0f} ms, longest {max(times):3.0f} ms: {view[:30]}")
+            print(
+                f"first view {sum(first):4.0f} ms; {len(times)} updates, median {statistics.median(times):3.0f} ms, longest {max(times):3.0f} ms: {view[:30]}"
+            )
 
 
 if __name__ == "__main__":

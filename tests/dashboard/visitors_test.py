@@ -19,7 +19,12 @@ PREFIX = "/lab/troupe"
 BUTTONS = """return [...document.querySelectorAll("main button")].filter((button) => button.offsetParent).map((button) => button.ariaLabel)"""
 CHART_POINTS = """return [...document.querySelectorAll("canvas")].map((canvas) => Chart.getChart(canvas).data.datasets.flatMap(({data}) => data).length)"""
 TRIAL = 'echo "<b>trial</b> $TROUPE_TRIAL"; echo loss=2; echo loss=0.$TROUPE_TRIAL'
-SWEEP = {"method": "grid", "metric": {"name": "loss"}, "command": ["sh", "-c", TRIAL], "parameters": {"rate": {"values": [0.25, 0.5]}}}
+SWEEP = {
+    "method": "grid",
+    "metric": {"name": "loss"},
+    "command": ["sh", "-c", TRIAL],
+    "parameters": {"rate": {"values": [0.25, 0.5]}},
+}
 
 
 class PrefixProxy(http.server.BaseHTTPRequestHandler):
@@ -33,7 +38,10 @@ class PrefixProxy(http.server.BaseHTTPRequestHandler):
             self.server.strays.append(self.path)
             return self.send_error(404)
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        with contextlib.closing(http.client.HTTPConnection(self.server.dashboard)) as upstream, contextlib.suppress(OSError, http.client.HTTPException):
+        with (
+            contextlib.closing(http.client.HTTPConnection(self.server.dashboard)) as upstream,
+            contextlib.suppress(OSError, http.client.HTTPException),
+        ):
             upstream.request(self.command, self.path.removeprefix(PREFIX), body, dict(self.headers))
             response = upstream.getresponse()
             self.send_response(response.status)
@@ -52,7 +60,9 @@ class Visitors(ClusterCase, BrowserActions):
         super().setUp()
         self.directory.chmod(0o755)
         self.start_head()
-        self.start_node("--name", "a", "--cpus", "4", "--gpus", "2", "--users-dir", self.directory / "users", **WITH_GPUS)
+        self.start_node(
+            "--name", "a", "--cpus", "4", "--gpus", "2", "--users-dir", self.directory / "users", **WITH_GPUS
+        )
         self.proxy = http.server.ThreadingHTTPServer(("127.0.0.1", 0), PrefixProxy)
         self.proxy.dashboard, self.proxy.strays = self.call("troupe", "dashboard").split("/")[2], []
         threading.Thread(target=self.proxy.serve_forever, daemon=True).start()
@@ -61,17 +71,29 @@ class Visitors(ClusterCase, BrowserActions):
         self.browser = start_chromium()
         self.addCleanup(self.browser.quit)
         self.tokens = {"admin": (self.directory / "home/token").read_text()}
-        for name, role, account in (("alice", "user", 61401), ("bob", "user", 61402), ("eve", "viewer", 61403)):
-            self.tokens[name] = self.call("troupe", "user", "add", name, "--role", role, "--account", account).splitlines()[0]
+        for name, role, account in (
+            ("alice", "user", 61401),
+            ("bob", "user", 61402),
+            ("eve", "viewer", 61403),
+        ):
+            self.tokens[name] = self.call(
+                "troupe", "user", "add", name, "--role", role, "--account", account
+            ).splitlines()[0]
 
     def log_in(self, name, role):
         url = f"http://127.0.0.1:{self.proxy.server_port}{PREFIX}/"
-        self.browser.get(self.call("troupe", "dashboard", "--url", url, TROUPE_TOKEN=self.tokens[name]).strip())
+        self.browser.get(
+            self.call("troupe", "dashboard", "--url", url, TROUPE_TOKEN=self.tokens[name]).strip()
+        )
         self.shows(f"Logged in as {name} ({role})")
         self.assertEqual(self.browser.current_url, url)
 
     def submit(self, user, *arguments):
-        return json.loads(self.call("troupe", "job", "submit", "--json", *arguments, TROUPE_TOKEN=self.tokens[user]).splitlines()[-1])["job"]
+        return json.loads(
+            self.call(
+                "troupe", "job", "submit", "--json", *arguments, TROUPE_TOKEN=self.tokens[user]
+            ).splitlines()[-1]
+        )["job"]
 
     def buttons(self, view, text):
         self.go(view)
@@ -79,13 +101,24 @@ class Visitors(ClusterCase, BrowserActions):
         return sorted(self.browser.execute_script(BUTTONS))
 
     def each_visitor_has_only_permitted_buttons(self):
-        jobs = {name: self.submit(name, "--hold", "--name", f"of-{name}", "--", "true") for name in ("alice", "bob")}
-        for name, role, owners in (("eve", "viewer", []), ("admin", "administrator", ["alice", "bob"]), ("alice", "user", ["alice"])):
+        jobs = {
+            name: self.submit(name, "--hold", "--name", f"of-{name}", "--", "true")
+            for name in ("alice", "bob")
+        }
+        for name, role, owners in (
+            ("eve", "viewer", []),
+            ("admin", "administrator", ["alice", "bob"]),
+            ("alice", "user", ["alice"]),
+        ):
             self.log_in(name, role)
             self.assertEqual(self.buttons("jobs", "of-bob"), [f"Stop {jobs[owner]}" for owner in owners])
-            self.assertEqual(bool(self.buttons(f"job?id={jobs['bob']}", f"Job {jobs['bob']}: of-bob")), "bob" in owners)
+            self.assertEqual(
+                bool(self.buttons(f"job?id={jobs['bob']}", f"Job {jobs['bob']}: of-bob")), "bob" in owners
+            )
             for view, text in (("nodes", "Uptime\tAddress\tDetails\t\na\t"), ("node?name=a", "Node a")):
-                self.assertEqual(self.buttons(view, text), ["Drain a", "Kill node:a"] if role == "administrator" else [])
+                self.assertEqual(
+                    self.buttons(view, text), ["Drain a", "Kill node:a"] if role == "administrator" else []
+                )
         self.go("jobs")
         self.click('td a[href="#jobs?user=alice"]')
         self.shows("1 result\n")
@@ -97,10 +130,15 @@ class Visitors(ClusterCase, BrowserActions):
         self.view("users", "eve\tviewer")
 
     def a_job_shows_its_use_over_time(self):
-        script = "import time\nheld = []\nwhile True:\n  held = held[-50:] + [b'x' * (1 << 20)]\n  time.sleep(0.1)"
+        script = (
+            "import time\nheld = []\nwhile True:\n  held = held[-50:] + [b'x' * (1 << 20)]\n  time.sleep(0.1)"
+        )
         number = self.submit("admin", "--gpus", "2", "--name", "training", "--", "python3", "-c", script)
         self.go(f"job?id={number}")
-        wait_until(lambda: len(points := self.browser.execute_script(CHART_POINTS)) == 3 and min(points) >= 2, self.text)
+        wait_until(
+            lambda: len(points := self.browser.execute_script(CHART_POINTS)) == 3 and min(points) >= 2,
+            self.text,
+        )
         self.view("job-use", "% busy, peak memory 2.0 GiB")
         self.go("node?name=a")
         self.view("node-use", " MiB\t43 %")
@@ -123,10 +161,24 @@ class Visitors(ClusterCase, BrowserActions):
         self.assertEqual(len(self.browser.execute_script(CHART_POINTS)), 1)
         self.log_in("bob", "user")
         query = f"api/trial_log?directory={self.work}/sweep&trial=2"
-        self.assertEqual(list(self.browser.execute_script("return fetch(arguments[0]).then((answer) => answer.json())", query)), ["error"])
+        self.assertEqual(
+            list(
+                self.browser.execute_script(
+                    "return fetch(arguments[0]).then((answer) => answer.json())", query
+                )
+            ),
+            ["error"],
+        )
         if os.geteuid() == 0:
             os.chown(self.work / "sweep/trials/0002/log", 61402, -1)
-            self.assertEqual(list(self.browser.execute_script("return fetch(arguments[0]).then((answer) => answer.json())", query)), ["log"])
+            self.assertEqual(
+                list(
+                    self.browser.execute_script(
+                        "return fetch(arguments[0]).then((answer) => answer.json())", query
+                    )
+                ),
+                ["log"],
+            )
 
     def test_a_shared_cluster_behind_a_prefix(self):
         self.each_visitor_has_only_permitted_buttons()

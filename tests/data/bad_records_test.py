@@ -42,17 +42,23 @@ class BadRecords(unittest.TestCase):
 
     def test_the_file_of_bad_records_is_not_an_input(self) -> None:
         path = self.write("a", "one\ntrap\n")
-        first, second = (records("--aside", f"{self.directory}/broken.jsonl", str(self.directory)) for _ in range(2))
+        first, second = (
+            records("--aside", f"{self.directory}/broken.jsonl", str(self.directory)) for _ in range(2)
+        )
         self.assertEqual(first, second)
         self.assertIn("bad_records_path()", probe("records", "--aside", path, path, status=1))
         self.assertEqual(Path(path).read_text(), "one\ntrap\n")
 
     def test_a_function_that_throws_or_exits(self) -> None:
         self.assertEqual(records(self.write("odd", "one\nthrows 7\n")).report["broken"], 1)
-        self.assertIn("deadly from line 1", probe("records", self.write("deadly", "ends its process\n"), status=1))
+        self.assertIn(
+            "deadly from line 1", probe("records", self.write("deadly", "ends its process\n"), status=1)
+        )
 
     def test_several_threads_give_the_same_result_as_one(self) -> None:
-        path = self.write("some", "".join(f"{('text', 'trap', 'unwanted')[i % 3]} {i % 7001}\n" for i in range(30_000)))
+        path = self.write(
+            "some", "".join(f"{('text', 'trap', 'unwanted')[i % 3]} {i % 7001}\n" for i in range(30_000))
+        )
         self.assertEqual(records("--equal", "--cpus", "3", path), records("--equal", path))
 
 

@@ -35,7 +35,10 @@ class Cache(unittest.TestCase):
 
     def test_a_hit_is_announced_and_can_be_refused(self):
         rows = ["short", "a longer line"]
-        self.assertEqual([self.prepare(), self.prepare(), self.prepare("--rebuild")], [(rows, False), (rows, True), (rows, False)])
+        self.assertEqual(
+            [self.prepare(), self.prepare(), self.prepare("--rebuild")],
+            [(rows, False), (rows, True), (rows, False)],
+        )
         self.assertEqual(self.prepare(), (rows, True))
 
     def test_new_content_with_the_same_size_and_time(self):
@@ -72,13 +75,25 @@ class Cache(unittest.TestCase):
         self.assertEqual(self.prepare(PROBE_BLOCKLIST=blocklist), (["a longer line"], False))
 
     def test_a_shared_library_changes(self):
-        if any(name in subprocess.check_output(["ldd", shutil.which("data_probe")], text=True) for name in ("libasan", "libtsan")):
+        if any(
+            name in subprocess.check_output(["ldd", shutil.which("data_probe")], text=True)
+            for name in ("libasan", "libtsan")
+        ):
             self.skipTest("a sanitizer's runtime must be the first library")
         library = self.directory / "librules.so"
         for build_id in ("sha1", "none"):
             hits = []
             for value in (1, 1, 2):
-                command = ["c++", "-shared", "-fPIC", f"-Wl,--build-id={build_id}", "-xc++", "-", "-o", library]
+                command = [
+                    "c++",
+                    "-shared",
+                    "-fPIC",
+                    f"-Wl,--build-id={build_id}",
+                    "-xc++",
+                    "-",
+                    "-o",
+                    library,
+                ]
                 subprocess.run(command, input=f"int rule = {value};", text=True, check=True)
                 hits.append(self.prepare(LD_PRELOAD=library)[1])
             self.assertEqual(hits, [False, True, False], build_id)
@@ -107,17 +122,23 @@ class Cache(unittest.TestCase):
     def test_without_declarations_the_command_line_and_its_files_enter_the_key(self):
         table = self.directory / "table"
         table.write_text("old")
-        hits = [self.prepare(option)[1] for option in ("--size=1", "--size=2", "--size=1", f"--table={table}")]
+        hits = [
+            self.prepare(option)[1] for option in ("--size=1", "--size=2", "--size=1", f"--table={table}")
+        ]
         table.write_text("new")
         self.assertEqual([*hits, self.prepare(f"--table={table}")[1]], [False, False, True, False, False])
-        self.assertEqual([self.prepare(option, PROBE_MIN_SIZE=1)[1] for option in ("--rate=1", "--rate=2")], [False, True])
+        self.assertEqual(
+            [self.prepare(option, PROBE_MIN_SIZE=1)[1] for option in ("--rate=1", "--rate=2")], [False, True]
+        )
 
     def test_a_killed_program_leaves_no_file(self):
         self.input.write_text("a line\n" * 3_000_000)
         temporary = self.directory / "tmp"
         temporary.mkdir()
         command = ["data_probe", "prepare", self.tokenizer, self.input]
-        with subprocess.Popen(command, env={**os.environ, "TMPDIR": str(temporary)}, stdout=subprocess.DEVNULL) as program:
+        with subprocess.Popen(
+            command, env={**os.environ, "TMPDIR": str(temporary)}, stdout=subprocess.DEVNULL
+        ) as program:
             wait_until(lambda: has_written_rows(program.pid))
             program.kill()
         self.assertEqual(list(temporary.glob("troupe-rows-*")), [])

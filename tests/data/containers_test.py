@@ -15,7 +15,10 @@ from pipeline_case import PipelineCase, json_lines
 import pyarrow as pa  # isort: skip
 from pyarrow import parquet  # isort: skip
 
-RECORDS = [{"id": i, "text": f"Title {i}\nbody \u00e9 {'x' * 500}", "doc": {"text": f"inner {i}"}} for i in range(6000)]
+RECORDS = [
+    {"id": i, "text": f"Title {i}\nbody \u00e9 {'x' * 500}", "doc": {"text": f"inner {i}"}}
+    for i in range(6000)
+]
 
 
 def tar_of(members):
@@ -29,12 +32,19 @@ def tar_of(members):
 
 
 def warc_of(kind, url, content):
-    return f"WARC/1.0\r\nWARC-Type: {kind}\r\nWARC-Target-URI: {url}\r\nContent-Length: {len(content)}\r\n\r\n".encode() + content + b"\r\n\r\n"
+    return (
+        f"WARC/1.0\r\nWARC-Type: {kind}\r\nWARC-Target-URI: {url}\r\nContent-Length: {len(content)}\r\n\r\n".encode()
+        + content
+        + b"\r\n\r\n"
+    )
 
 
 class Containers(PipelineCase):
     def texts(self, *arguments):
-        return [json.loads(line) for line in self.call("data_probe", "records", *arguments).stdout.splitlines()[:-1]]
+        return [
+            json.loads(line)
+            for line in self.call("data_probe", "records", *arguments).stdout.splitlines()[:-1]
+        ]
 
     def write_table(self, name, records, **options):
         parquet.write_table(pa.Table.from_pylist(records), self.write(name, ""), **options)
@@ -50,8 +60,13 @@ class Containers(PipelineCase):
         self.assertEqual(self.convert(input=["parquet", "packed", "stream", "file"]), RECORDS * 4)
         self.assertIn("reading 2 Parquet files, 2 Arrow files", self.messages)
         self.assertEqual(self.texts("stream"), [record["text"] for record in RECORDS])
-        self.assertEqual(self.texts("--column", "doc.text", "parquet"), [record["doc"]["text"] for record in RECORDS])
-        self.assertIn("(found: id, text, doc)", self.call("data_probe", "records", "--column", "body", "file", status=1).stderr)
+        self.assertEqual(
+            self.texts("--column", "doc.text", "parquet"), [record["doc"]["text"] for record in RECORDS]
+        )
+        self.assertIn(
+            "(found: id, text, doc)",
+            self.call("data_probe", "records", "--column", "body", "file", status=1).stderr,
+        )
 
     def test_parquet_keeps_its_types_and_values(self):
         moment = datetime.datetime(2024, 2, 29, 1, 2, 3, 456789)
@@ -67,12 +82,18 @@ class Containers(PipelineCase):
             "duration": ([5, None], pa.duration("ms")),
             "decimal": ([decimal.Decimal("1.50"), None], pa.decimal128(5, 2)),
             "vector": ([[0.5, 0.1], [1.0, 2.0]], pa.list_(pa.float32(), 2)),
-            "image": ([{"bytes": b"\x89", "taken": [moment]}, None], pa.struct([("bytes", pa.binary()), ("taken", pa.list_(pa.timestamp("us")))])),
+            "image": (
+                [{"bytes": b"\x89", "taken": [moment]}, None],
+                pa.struct([("bytes", pa.binary()), ("taken", pa.list_(pa.timestamp("us")))]),
+            ),
             "map": ([[("a", 1)], []], pa.map_(pa.string(), pa.int32())),
             "category": (["x", "x"], pa.dictionary(pa.int32(), pa.string())),
             "nothing": ([None, None], pa.string()),
         }
-        parquet.write_table(pa.table({name: pa.array(*column) for name, column in columns.items()}), self.directory / "in.parquet")
+        parquet.write_table(
+            pa.table({name: pa.array(*column) for name, column in columns.items()}),
+            self.directory / "in.parquet",
+        )
         self.prepare(input="in.parquet", output={"directory": "out"})
         expected, actual = (parquet.read_table(self.directory / name) for name in ("in.parquet", "out"))
         self.assertEqual(actual.schema, expected.schema)
@@ -93,7 +114,10 @@ class Containers(PipelineCase):
         self.assertFalse((self.directory / "mixed").exists())
 
     def test_a_changed_value_is_not_forced_into_its_old_type(self):
-        parquet.write_table(pa.table({"n": pa.array([1], pa.int8()), "f": pa.array([1], pa.float32())}), self.directory / "in.parquet")
+        parquet.write_table(
+            pa.table({"n": pa.array([1], pa.int8()), "f": pa.array([1], pa.float32())}),
+            self.directory / "in.parquet",
+        )
         self.write("steps.py", "def change(record): return {'n': 1.5, 'f': 0.1}")
         self.prepare(input="in.parquet", steps=[{"map": "steps.py:change"}], output={"directory": "out"})
         self.assertEqual(parquet.read_table(self.directory / "out").to_pylist(), [{"n": 1.5, "f": 0.1}])
@@ -104,7 +128,9 @@ class Containers(PipelineCase):
         for name in ("README.md", "loader.py", "state.json", ".gitattributes"):
             self.write(f"set/{name}", "not a record")
         self.convert(input="set")
-        found = {path.parent.name: json.loads(path.read_text()) for path in self.directory.glob("out/*/part-*")}
+        found = {
+            path.parent.name: json.loads(path.read_text()) for path in self.directory.glob("out/*/part-*")
+        }
         self.assertEqual(found, {name: {"split": name} for name in ("train_sft", "test_sft", "unsupervised")})
         self.assertIn("found: test_sft, train_sft, unsupervised", self.error(input="set", split="train"))
         self.write_table("set/subset/train_sft-00000-of-00001.parquet", [{"split": "again"}])
@@ -116,9 +142,14 @@ class Containers(PipelineCase):
         for name in ("train.jsonl", "test.jsonl", "stats.json", "convert.py"):
             self.write(f"set/{name}", json_lines([{"file": name}]))
         self.convert(input="set")
-        self.assertEqual(json.loads((self.directory / "out/train/part-00000.jsonl").read_text()), {"file": "train.jsonl"})
+        self.assertEqual(
+            json.loads((self.directory / "out/train/part-00000.jsonl").read_text()), {"file": "train.jsonl"}
+        )
         self.assertIn("set/stats.json", self.messages)
-        self.assertIn("several splits (test, train)", self.prepare(input="set/*.jsonl", output={"directory": "both"}).stderr)
+        self.assertIn(
+            "several splits (test, train)",
+            self.prepare(input="set/*.jsonl", output={"directory": "both"}).stderr,
+        )
         self.assertIn("only the splits of this run", self.error(input="set", output={"directory": "both"}))
 
     def test_shards_of_an_older_version_are_rejected(self):
@@ -127,19 +158,42 @@ class Containers(PipelineCase):
         self.assertIn("shards of two versions", self.error(input="set"))
 
     def test_partition_directories_are_fields(self):
-        records = [{"text": "a", "year": 2023, "city": "a/b c"}, {"text": "b", "year": 2024, "city": "7"}, {"text": "c", "year": None, "city": "7"}]
-        parquet.write_to_dataset(pa.Table.from_pylist(records), self.directory / "run=1/set", partition_cols=["year", "city"])
+        records = [
+            {"text": "a", "year": 2023, "city": "a/b c"},
+            {"text": "b", "year": 2024, "city": "7"},
+            {"text": "c", "year": None, "city": "7"},
+        ]
+        parquet.write_to_dataset(
+            pa.Table.from_pylist(records), self.directory / "run=1/set", partition_cols=["year", "city"]
+        )
         for location in ("run=1/set", "run=1/set/**/*.parquet"):
             self.assertEqual(self.convert(input=location), records)
-        self.assertEqual(self.convert(input="run=1/set", steps=[{"select": "year"}]), [{"year": record["year"]} for record in records])
+        self.assertEqual(
+            self.convert(input="run=1/set", steps=[{"select": "year"}]),
+            [{"year": record["year"]} for record in records],
+        )
 
     def test_arrays_keep_their_types(self):
-        self.write("steps.py", "import numpy\ndef embed(batch): return {'vector': numpy.full((len(batch['id']), 2), 0.1, 'float32')}")
-        self.prepare(input=self.write("in.jsonl", '{"id": 1}').name, steps=[{"map_batches": "steps.py:embed"}], output={"directory": "out"})
-        self.assertEqual(parquet.read_table(self.directory / "out").schema.field("vector").type, pa.list_(pa.float32()))
+        self.write(
+            "steps.py",
+            "import numpy\ndef embed(batch): return {'vector': numpy.full((len(batch['id']), 2), 0.1, 'float32')}",
+        )
+        self.prepare(
+            input=self.write("in.jsonl", '{"id": 1}').name,
+            steps=[{"map_batches": "steps.py:embed"}],
+            output={"directory": "out"},
+        )
+        self.assertEqual(
+            parquet.read_table(self.directory / "out").schema.field("vector").type, pa.list_(pa.float32())
+        )
 
     def test_shards_are_not_splits(self):
-        for pattern in ("train_{:05}-of-00002", "shard_{:05}-of-00002", "{:05}-of-00002", "part-{:05}-of-00002"):
+        for pattern in (
+            "train_{:05}-of-00002",
+            "shard_{:05}-of-00002",
+            "{:05}-of-00002",
+            "part-{:05}-of-00002",
+        ):
             for number in range(2):
                 self.write_table(f"set{pattern[0]}/{pattern.format(number)}.parquet", [{"id": number}])
             self.assertEqual(self.convert(input=f"set{pattern[0]}"), [{"id": 0}, {"id": 1}])
@@ -147,12 +201,22 @@ class Containers(PipelineCase):
     def test_types_follow_renames_and_casts(self):
         day = pa.array([datetime.date(2024, 1, 2)])
         parquet.write_table(pa.table({"a": day, "b": day}), self.directory / "in.parquet")
-        self.prepare(input="in.parquet", steps=[{"rename": {"a": "c"}}, {"cast": {"b": "string"}}], output={"directory": "out"})
-        self.assertEqual(parquet.read_table(self.directory / "out").to_pylist(), [{"b": "2024-01-02", "c": day[0].as_py()}])
+        self.prepare(
+            input="in.parquet",
+            steps=[{"rename": {"a": "c"}}, {"cast": {"b": "string"}}],
+            output={"directory": "out"},
+        )
+        self.assertEqual(
+            parquet.read_table(self.directory / "out").to_pylist(), [{"b": "2024-01-02", "c": day[0].as_py()}]
+        )
 
     def test_damaged_tables(self):
         whole = self.write_table("set/a.parquet", RECORDS[:2]).read_bytes()
-        for content, cause in ((whole[:-9], "has no footer"), (whole[:5] + whole[-40:], "corrupt"), (b"<html>404</html>", "Parquet format")):
+        for content, cause in (
+            (whole[:-9], "has no footer"),
+            (whole[:5] + whole[-40:], "corrupt"),
+            (b"<html>404</html>", "Parquet format"),
+        ):
             self.write("set/b.parquet", content)
             self.assertRegex(self.error(input="set"), f"b.parquet .*{cause}")
             self.assertEqual(self.convert(input="set", read={"skip_damaged_files": True}), RECORDS[:2])
@@ -166,32 +230,72 @@ class Containers(PipelineCase):
 
     def test_compressed_streams(self):
         lines = json_lines(RECORDS[:300]).encode()
-        for name, compress in (("xz", lzma.compress), ("bz2", bz2.compress), ("gz", gzip.compress), ("lz4", lambda text: pa.compress(text, "lz4", True))):
+        for name, compress in (
+            ("xz", lzma.compress),
+            ("bz2", bz2.compress),
+            ("gz", gzip.compress),
+            ("lz4", lambda text: pa.compress(text, "lz4", True)),
+        ):
             with self.subTest(name):
                 self.write(f"a.jsonl.{name}", compress(lines) + compress(lines))
                 self.write(f"empty.jsonl.{name}", compress(b""))
-                self.assertEqual(self.convert(input=[f"a.jsonl.{name}", f"empty.jsonl.{name}"]), RECORDS[:300] * 2)
-                self.assertIn("truncated", self.error(input=self.write(f"cut.jsonl.{name}", compress(lines)[:-12]).name))
+                self.assertEqual(
+                    self.convert(input=[f"a.jsonl.{name}", f"empty.jsonl.{name}"]), RECORDS[:300] * 2
+                )
+                self.assertIn(
+                    "truncated", self.error(input=self.write(f"cut.jsonl.{name}", compress(lines)[:-12]).name)
+                )
 
     def test_webdataset(self):
-        members = [("README.md", b"about"), ("./a/1.txt", b"a cat"), ("./a/1.cls", b"7"), ("./a/1.jpg", b"\xff\xd8"), ("a/1.meta.json", b'{\n"w": 2}')]
+        members = [
+            ("README.md", b"about"),
+            ("./a/1.txt", b"a cat"),
+            ("./a/1.cls", b"7"),
+            ("./a/1.jpg", b"\xff\xd8"),
+            ("a/1.meta.json", b'{\n"w": 2}'),
+        ]
         self.write("shard.tar.gz", gzip.compress(tar_of([*members, ("a/2.txt", b"a dog")])))
         self.assertEqual(
             self.convert(input="shard.tar.gz"),
-            [{"__key__": "a/1", "txt": "a cat", "cls": 7, "jpg": {"$bytes": "/9g="}, "meta.json": {"w": 2}}, {"__key__": "a/2", "txt": "a dog"}],
+            [
+                {
+                    "__key__": "a/1",
+                    "txt": "a cat",
+                    "cls": 7,
+                    "jpg": {"$bytes": "/9g="},
+                    "meta.json": {"w": 2},
+                },
+                {"__key__": "a/2", "txt": "a dog"},
+            ],
         )
-        self.assertEqual(self.convert(input="shard.tar.gz", steps=[{"select": "meta.json.w"}])[0], {"meta.json.w": 2})
+        self.assertEqual(
+            self.convert(input="shard.tar.gz", steps=[{"select": "meta.json.w"}])[0], {"meta.json.w": 2}
+        )
         self.assertEqual(self.texts("shard.tar.gz"), ["a cat", "a dog"])
-        self.assertIn("not a WebDataset shard", self.error(input=self.write("b.tar", tar_of([("train.jsonl", b"{}")])).name))
-        self.assertIn("truncated", self.error(input=self.write("c.tar", tar_of([("1.txt", b"x" * 5000)])[:2000]).name))
+        self.assertIn(
+            "not a WebDataset shard",
+            self.error(input=self.write("b.tar", tar_of([("train.jsonl", b"{}")])).name),
+        )
+        self.assertIn(
+            "truncated", self.error(input=self.write("c.tar", tar_of([("1.txt", b"x" * 5000)])[:2000]).name)
+        )
 
     def test_wet(self):
-        pages = [warc_of("warcinfo", "", b"software: x"), warc_of("conversion", "http://a", b"one\nWARC/1.0\n"), warc_of("conversion", "http://b", b"two")]
+        pages = [
+            warc_of("warcinfo", "", b"software: x"),
+            warc_of("conversion", "http://a", b"one\nWARC/1.0\n"),
+            warc_of("conversion", "http://b", b"two"),
+        ]
         self.write("a.wet.gz", b"".join(map(gzip.compress, pages)))
         found = self.convert(input="a.wet.gz", steps=[{"select": ["url", "text"]}])
-        self.assertEqual(found, [{"url": "http://a", "text": "one\nWARC/1.0\n"}, {"url": "http://b", "text": "two"}])
+        self.assertEqual(
+            found, [{"url": "http://a", "text": "one\nWARC/1.0\n"}, {"url": "http://b", "text": "two"}]
+        )
         self.assertIn("truncated", self.error(input=self.write("b.wet", pages[1][:-10]).name))
-        self.assertIn("use the corresponding WET", self.error(input=self.write("c.warc", warc_of("response", "http://a", b"<p>")).name))
+        self.assertIn(
+            "use the corresponding WET",
+            self.error(input=self.write("c.warc", warc_of("response", "http://a", b"<p>")).name),
+        )
 
     def test_csv_with_all_columns(self):
         expected = [{"id": "1", "body": "a, b\nc"}, {"id": "2", "body": ""}]
@@ -205,10 +309,19 @@ class Containers(PipelineCase):
             self.assertEqual("skipping the title" in self.messages, "Reviews" in content)
             if separator != ",":
                 self.assertIn("read.separator", self.error(input=name))
-        self.assertEqual(self.convert(input=self.write("a.csv", ",a,a\n0,x,y\n").name), [{"Unnamed: 0": "0", "a": "x", "a.1": "y"}])
-        self.assertEqual(self.convert(input=self.write("a.csv", "prompt\na | b\nc | d\n").name), [{"prompt": "a | b"}, {"prompt": "c | d"}])
+        self.assertEqual(
+            self.convert(input=self.write("a.csv", ",a,a\n0,x,y\n").name),
+            [{"Unnamed: 0": "0", "a": "x", "a.1": "y"}],
+        )
+        self.assertEqual(
+            self.convert(input=self.write("a.csv", "prompt\na | b\nc | d\n").name),
+            [{"prompt": "a | b"}, {"prompt": "c | d"}],
+        )
         self.write("b.tsv", "1\ta, b\n0\tc, d\n")
-        self.assertEqual(self.convert(input="b.tsv", read={"column_names": ["label", "text"]}), [{"label": "1", "text": "a, b"}, {"label": "0", "text": "c, d"}])
+        self.assertEqual(
+            self.convert(input="b.tsv", read={"column_names": ["label", "text"]}),
+            [{"label": "1", "text": "a, b"}, {"label": "0", "text": "c, d"}],
+        )
 
 
 if __name__ == "__main__":

@@ -27,10 +27,17 @@ class Failures(PipelineCase):
     def setUp(self):
         super().setUp()
         self.write("steps.py", STEPS)
-        self.write("in.jsonl", json_lines({"id": i, "text": f"t{i}", "tags": ["a"], "url": None} for i in range(10)))
+        self.write(
+            "in.jsonl", json_lines({"id": i, "text": f"t{i}", "tags": ["a"], "url": None} for i in range(10))
+        )
 
     def rows(self, *steps):
-        self.prepare(input="in.jsonl", steps=steps, max_dropped_fraction=0.5, tokenize={"tokenizer": "bytes.json", "length": 8})
+        self.prepare(
+            input="in.jsonl",
+            steps=steps,
+            max_dropped_fraction=0.5,
+            tokenize={"tokenizer": "bytes.json", "length": 8},
+        )
         return len(self.dataset())
 
     def test_a_step_that_finds_nothing_to_work_on(self):
@@ -46,22 +53,53 @@ class Failures(PipelineCase):
             with self.subTest(step):
                 self.assertIn(message, self.error(input="in.jsonl", steps=[step, {"take": 5}]))
                 self.assertFalse((self.directory / "rejected").exists())
-        self.assertIn('no record has the field "lable"', self.error(input="in.jsonl", tokenize={"tokenizer": self.byte_tokenizer(), "length": 8, "keep": "lable"}))
+        self.assertIn(
+            'no record has the field "lable"',
+            self.error(
+                input="in.jsonl", tokenize={"tokenizer": self.byte_tokenizer(), "length": 8, "keep": "lable"}
+            ),
+        )
 
     def test_the_share_of_dropped_records_is_limited(self):
-        steps = [{"map": {"python": "steps.py:fails_above", "arguments": {"limit": limit}}} for limit in (7, 4)]
-        self.assertRegex(self.error(input="in.jsonl", steps=steps[:1]), "(?s)in.jsonl:8: .*misspelled.*set max_dropped_fraction")
-        self.assertRegex(self.error(input="in.jsonl", steps=steps, max_dropped_fraction=0.5), "60% of the records were dropped .* is 0.5; .*in.jsonl:8: .*misspelled")
+        steps = [
+            {"map": {"python": "steps.py:fails_above", "arguments": {"limit": limit}}} for limit in (7, 4)
+        ]
+        self.assertRegex(
+            self.error(input="in.jsonl", steps=steps[:1]),
+            "(?s)in.jsonl:8: .*misspelled.*set max_dropped_fraction",
+        )
+        self.assertRegex(
+            self.error(input="in.jsonl", steps=steps, max_dropped_fraction=0.5),
+            "60% of the records were dropped .* is 0.5; .*in.jsonl:8: .*misspelled",
+        )
         self.assertEqual(len(self.convert(input="in.jsonl", steps=steps, max_dropped_fraction=0.6)), 4)
-        self.assertEqual(len(self.convert(input="in.jsonl", steps=[{"filter": {"field": "id", "max": 0}}], max_dropped_fraction=0)), 1)
+        self.assertEqual(
+            len(
+                self.convert(
+                    input="in.jsonl", steps=[{"filter": {"field": "id", "max": 0}}], max_dropped_fraction=0
+                )
+            ),
+            1,
+        )
 
     def test_asynchronous_functions_are_awaited(self):
-        steps = [{"filter": "steps.py:is_small"}, {"flat_map": "steps.py:twice"}, {"map_batches": "steps.py:negated"}]
-        self.assertEqual([record["id"] for record in self.convert(input="in.jsonl", steps=steps)], [0, 0, -1, -1])
+        steps = [
+            {"filter": "steps.py:is_small"},
+            {"flat_map": "steps.py:twice"},
+            {"map_batches": "steps.py:negated"},
+        ]
+        self.assertEqual(
+            [record["id"] for record in self.convert(input="in.jsonl", steps=steps)], [0, 0, -1, -1]
+        )
 
     def test_large_integers_are_compared_exactly(self):
-        self.write("in.jsonl", json_lines([{"id": 2**62}, {"id": 2**62 + 1}, {"id": str(2**62 + 1)}, {"id": 2**62 + 2}]))
-        kept = self.convert(input="in.jsonl", steps=[{"filter": {"field": "id", "min": 2**62 + 1, "max": 2**62 + 1}}])
+        self.write(
+            "in.jsonl",
+            json_lines([{"id": 2**62}, {"id": 2**62 + 1}, {"id": str(2**62 + 1)}, {"id": 2**62 + 2}]),
+        )
+        kept = self.convert(
+            input="in.jsonl", steps=[{"filter": {"field": "id", "min": 2**62 + 1, "max": 2**62 + 1}}]
+        )
         self.assertEqual([int(record["id"]) for record in kept], [2**62 + 1] * 2)
 
     def test_failed_records_are_processed_again(self):
@@ -73,7 +111,10 @@ class Failures(PipelineCase):
 
     def test_a_file_that_a_function_reads_is_part_of_the_cache_key(self):
         self.byte_tokenizer()
-        self.write("rules.py", "BLOCKED = open('blocked.txt').read().split()\ndef allowed(record): return record['text'] not in BLOCKED")
+        self.write(
+            "rules.py",
+            "BLOCKED = open('blocked.txt').read().split()\ndef allowed(record): return record['text'] not in BLOCKED",
+        )
         for blocked in (["t1"], ["t1", "t2"]):
             self.write("blocked.txt", " ".join(blocked))
             self.assertEqual(self.rows({"filter": "rules.py:allowed"}), 10 - len(blocked))
@@ -81,7 +122,10 @@ class Failures(PipelineCase):
 
     def test_so_is_a_directory_that_it_lists(self):
         self.byte_tokenizer()
-        self.write("rules.py", "import glob\ndef allowed(record): return 'blocked/' + record['text'] not in glob.glob('blocked/*')")
+        self.write(
+            "rules.py",
+            "import glob\ndef allowed(record): return 'blocked/' + record['text'] not in glob.glob('blocked/*')",
+        )
         for count in (1, 2):
             self.write(f"blocked/t{count}", "")
             self.assertEqual(self.rows({"filter": "rules.py:allowed"}), 10 - count)
@@ -89,7 +133,10 @@ class Failures(PipelineCase):
     def test_replacing_the_dataset_of_another_file_gives_a_warning(self):
         pipeline = f"{{input: ../in.jsonl, tokenize: {{tokenizer: ../{self.byte_tokenizer()}, length: 8}}}}"
         first, second = (self.write(f"{project}/data.yaml", pipeline) for project in "ab")
-        warnings = ["warning: replacing data/train" in self.call("troupe", "data", "prepare", file).stderr for file in (first, first, second)]
+        warnings = [
+            "warning: replacing data/train" in self.call("troupe", "data", "prepare", file).stderr
+            for file in (first, first, second)
+        ]
         self.assertEqual(warnings, [False, False, True])
 
     def test_a_tilde_is_the_home_directory(self):

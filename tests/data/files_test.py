@@ -15,7 +15,9 @@ from data_probe import probe, records
 
 TEXTS = ["The first, with a comma", 'The "second" one', "Third: grün", "fourth\nof two lines"]
 LINES = "".join(json.dumps({"id": i, "text": text}) + "\n" for i, text in enumerate(TEXTS))
-TABLE = "id,text\n" + "".join(f'{i},"{text}"\n' for i, text in enumerate(text.replace('"', '""') for text in TEXTS))
+TABLE = "id,text\n" + "".join(
+    f'{i},"{text}"\n' for i, text in enumerate(text.replace('"', '""') for text in TEXTS)
+)
 
 
 class Files(unittest.TestCase):
@@ -126,7 +128,10 @@ class Files(unittest.TestCase):
         first, again, other = (probe("batches", tokenizer, "16", "4", seed, path) for seed in ("1", "1", "2"))
         self.assertEqual(first, again)
         self.assertNotEqual(first, other)
-        rows = [sorted(tuple(one[i : i + 16]) for i in range(0, len(one), 16)) for one in (plain, first.split(), other.split())]
+        rows = [
+            sorted(tuple(one[i : i + 16]) for i in range(0, len(one), 16))
+            for one in (plain, first.split(), other.split())
+        ]
         self.assertEqual(rows[0], rows[1])
         self.assertEqual(rows[0], rows[2])
 

@@ -40,16 +40,25 @@ class Memory(unittest.TestCase):
             text.write_bytes(file.read(size))
         probe("learn", "2000", tokenizer, str(text))
         reported, held = 0, []
-        with subprocess.Popen(["data_probe", "pass", tokenizer, *rows, *[str(text)] * copies], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as program:
+        with subprocess.Popen(
+            ["data_probe", "pass", tokenizer, *rows, *[str(text)] * copies],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+        ) as program:
             assert program.stdout is not None
             for done in map(int, program.stdout):
                 if (tenths := done * 10 // (size * copies)) > reported:
                     reported, own, shared = tenths, memory_of(program.pid), memory_of(program.pid, "RssShmem")
                     other = max(map(memory_of, workers("functions")), default=0)
-                    print(f"{done / 1e9:.2f} GB: the program {own} MiB, a worker {other} MiB, shared {shared} MiB", file=sys.stderr)
+                    print(
+                        f"{done / 1e9:.2f} GB: the program {own} MiB, a worker {other} MiB, shared {shared} MiB",
+                        file=sys.stderr,
+                    )
                     held.append(own + other + shared)
                     self.assertTrue(0 < own < PROGRAM and other < WORKER and shared < SHARED)
-                    self.assertLess(memory_of(program.pid, "VmHWM"), PROGRAM + SHARED)  # This covers peaks between the samples.
+                    self.assertLess(
+                        memory_of(program.pid, "VmHWM"), PROGRAM + SHARED
+                    )  # This covers peaks between the samples.
                 if reported == 10:
                     break
             program.communicate()

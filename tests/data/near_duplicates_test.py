@@ -45,7 +45,9 @@ def theirs(texts: list[str]) -> set[int]:
     for i, text in enumerate(texts):
         arguments = text.split()
         signature = empty.copy()
-        signature.update_batch([" ".join(arguments[at : at + WORDS]).encode() for at in range(len(arguments) - WORDS + 1)])
+        signature.update_batch(
+            [" ".join(arguments[at : at + WORDS]).encode() for at in range(len(arguments) - WORDS + 1)]
+        )
         if index.query(signature):
             out.add(i)
         else:
@@ -72,13 +74,18 @@ class NearDuplicates(unittest.TestCase):
 
     def test_less_similar_texts_are_kept(self) -> None:
         """The pairs share 71% of their shingles. A high recall must not come from dropping them."""
-        texts = [" ".join(f"w{i // 2}.{at}.{i % 2 if at % 12 == 5 else 0}" for at in range(60)) for i in range(2000)]
+        texts = [
+            " ".join(f"w{i // 2}.{at}.{i % 2 if at % 12 == 5 else 0}" for at in range(60))
+            for i in range(2000)
+        ]
         with tempfile.TemporaryDirectory() as directory:
             file = Path(directory) / "texts.txt"
             file.write_text("\n".join(texts))
             ours = len(texts) - len(records("--similar", str(SIMILARITY), str(file)).texts)
         other = len(theirs(texts))
-        print(f"of 1000 less similar texts, Troupe drops {ours} and datasketch drops {other}", file=sys.stderr)
+        print(
+            f"of 1000 less similar texts, Troupe drops {ours} and datasketch drops {other}", file=sys.stderr
+        )
         self.assertLessEqual(ours, other)
 
     def test_a_chunk_with_very_many_records(self) -> None:

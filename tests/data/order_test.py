@@ -6,7 +6,28 @@ import unittest
 
 from pipeline_case import PipelineCase, json_lines
 
-VALUES = [None, math.nan, -math.inf, -1.5, -0.0, 0, 1, 1.0, 2**53, 2**53 + 1, 2**64 - 1, -(2**63), "", "a", "a\0", "a\0b", "ab", "B", "\u00e9", "\U0001f408"]
+VALUES = [
+    None,
+    math.nan,
+    -math.inf,
+    -1.5,
+    -0.0,
+    0,
+    1,
+    1.0,
+    2**53,
+    2**53 + 1,
+    2**64 - 1,
+    -(2**63),
+    "",
+    "a",
+    "a\0",
+    "a\0b",
+    "ab",
+    "B",
+    "\u00e9",
+    "\U0001f408",
+]
 
 
 def sorted_by(records, field, descending):
@@ -22,7 +43,10 @@ class Order(PipelineCase):
 
     def test_sort_is_stable_and_exact(self):
         chance = random.Random(1)
-        records = [{"id": i, **{field: chance.choice(VALUES) for field in "ab" if chance.random() < 0.95}} for i in range(2000)]
+        records = [
+            {"id": i, **{field: chance.choice(VALUES) for field in "ab" if chance.random() < 0.95}}
+            for i in range(2000)
+        ]
         self.write("in.jsonl", json_lines(records))
         for first, second in ((False, True), (True, False)):
             expected = sorted_by(sorted_by(records, "b", second), "a", first)
@@ -44,9 +68,16 @@ class Order(PipelineCase):
 
     def test_a_dataset_that_is_larger_than_the_object_store(self):
         count = 16_000
-        self.write("in.jsonl", json_lines({"id": i, "group": i % 7, "pad": "x" * 10_000} for i in range(count)))
-        self.write("large.yaml", "{input: in.jsonl, steps: [shuffle, {sort: [group, id]}, {select: id}], output: {directory: out, format: jsonl}}")
-        self.call("troupe", "run", "--local", "--object-memory", "128MiB", "troupe", "data", "prepare", "large.yaml")
+        self.write(
+            "in.jsonl", json_lines({"id": i, "group": i % 7, "pad": "x" * 10_000} for i in range(count))
+        )
+        self.write(
+            "large.yaml",
+            "{input: in.jsonl, steps: [shuffle, {sort: [group, id]}, {select: id}], output: {directory: out, format: jsonl}}",
+        )
+        self.call(
+            "troupe", "run", "--local", "--object-memory", "128MiB", "troupe", "data", "prepare", "large.yaml"
+        )
         expected = json_lines({"id": i} for i in sorted(range(count), key=lambda i: i % 7)).replace(" ", "")
         self.assertTrue((self.directory / "out/part-00000.jsonl").read_text() == expected)
 

@@ -49,11 +49,21 @@ class PipelineCase(unittest.TestCase):
 
     def convert(self, **pipeline):
         """Returns the records that a pipeline writes. Its messages are in `self.messages`."""
-        self.messages = self.prepare("--overwrite", output={"directory": "out", "format": "jsonl"}, **pipeline).stderr
-        return [json.loads(line) for shard in sorted(self.directory.glob("out/part-*")) for line in shard.read_bytes().splitlines()]
+        self.messages = self.prepare(
+            "--overwrite", output={"directory": "out", "format": "jsonl"}, **pipeline
+        ).stderr
+        return [
+            json.loads(line)
+            for shard in sorted(self.directory.glob("out/part-*"))
+            for line in shard.read_bytes().splitlines()
+        ]
 
     def error(self, **pipeline):
-        ending = {} if {"tokenize", "output"} & set(pipeline) else {"output": {"directory": "rejected", "format": "jsonl"}}
+        ending = (
+            {}
+            if {"tokenize", "output"} & set(pipeline)
+            else {"output": {"directory": "rejected", "format": "jsonl"}}
+        )
         return self.prepare(status=1, **pipeline, **ending).stderr
 
     def byte_tokenizer(self):
@@ -62,4 +72,6 @@ class PipelineCase(unittest.TestCase):
         return "bytes.json"
 
     def dataset(self, name="pipeline"):
-        return troupe_data.TokenDataset(json.loads(self.call("troupe", "data", "show", name, "--json").stdout)["path"])
+        return troupe_data.TokenDataset(
+            json.loads(self.call("troupe", "data", "show", name, "--json").stdout)["path"]
+        )

@@ -49,7 +49,9 @@ class Resume(PipelineCase):
         return found
 
     def ids(self, *options, steps=({"filter": "steps.py:keep"},), **more):
-        self.messages = self.prepare(*options, input="set", steps=steps, tokenize=self.tokenize, **more).stderr
+        self.messages = self.prepare(
+            *options, input="set", steps=steps, tokenize=self.tokenize, **more
+        ).stderr
         return [item["id"] for item in self.dataset()]
 
     def interrupt(self, held_id, is_far_enough, number, **pipeline):
@@ -59,9 +61,16 @@ class Resume(PipelineCase):
         temporary = self.directory / "tmp"
         temporary.mkdir(exist_ok=True)
         environment = {**self.environment, "TMPDIR": str(temporary)}
-        with subprocess.Popen(["troupe", "data", "prepare", "pipeline.yaml"], cwd=self.directory, env=environment) as run:
+        with subprocess.Popen(
+            ["troupe", "data", "prepare", "pipeline.yaml"], cwd=self.directory, env=environment
+        ) as run:
             try:
-                wait_until(lambda: str(held_id) in (self.directory / "calls").read_text().split() and is_far_enough(), timeout=200)
+                wait_until(
+                    lambda: (
+                        str(held_id) in (self.directory / "calls").read_text().split() and is_far_enough()
+                    ),
+                    timeout=200,
+                )
             finally:
                 run.send_signal(number)
         self.assertEqual(run.returncode, -number if number == signal.SIGKILL else 128 + number)
@@ -72,10 +81,16 @@ class Resume(PipelineCase):
         return [path for path in self.directory.glob("blobs/data-blocks/*/*") if path.stat().st_size > 0]
 
     def test_a_new_shard_costs_only_its_own_work(self):
-        steps = [{"filter": "steps.py:keep"}, {"deduplicate": "id"}, {"map_batches": {"python": "steps.py:embed", "batch_size": 7}}]
+        steps = [
+            {"filter": "steps.py:keep"},
+            {"deduplicate": "id"},
+            {"map_batches": {"python": "steps.py:embed", "batch_size": 7}},
+        ]
         self.shard("b.jsonl", range(100, 200))
         self.shard("c.jsonl.gz", range(200, 300))
-        self.assertEqual((self.ids(steps=steps), self.calls()), ([*range(100, 300)], sorted([*range(100, 300)] * 2)))
+        self.assertEqual(
+            (self.ids(steps=steps), self.calls()), ([*range(100, 300)], sorted([*range(100, 300)] * 2))
+        )
         self.shard("a.jsonl", range(100))
         self.assertEqual((self.ids(steps=steps), self.calls()), ([*range(300)], sorted([*range(100)] * 2)))
         self.assertIn("reused", self.messages)
@@ -120,23 +135,40 @@ class Resume(PipelineCase):
         self.shard("a.jsonl", range(100))
         steps = [{"map_batches": {"python": "steps.py:embed", "batch_size": 10}}]
         output = {"directory": "out", "format": "jsonl"}
-        self.interrupt(50, lambda: len(self.cached_blocks()) == 5, signal.SIGTERM, input="set", steps=steps, output=output)
+        self.interrupt(
+            50,
+            lambda: len(self.cached_blocks()) == 5,
+            signal.SIGTERM,
+            input="set",
+            steps=steps,
+            output=output,
+        )
         self.assertFalse((self.directory / "out").exists())
-        self.assertEqual([record["double"] for record in self.convert(input="set", steps=steps)], [*range(0, 200, 2)])
+        self.assertEqual(
+            [record["double"] for record in self.convert(input="set", steps=steps)], [*range(0, 200, 2)]
+        )
         counts = collections.Counter(self.calls())
         self.assertEqual([counts[value] for value in range(50)], [1] * 50)
         self.assertEqual(self.cached_blocks(), [])
 
     def test_splits_share_the_results_of_inference(self):
         self.shard("a.jsonl", range(100))
-        self.convert(input="set", steps=[{"map_batches": "steps.py:embed"}], validation={"fraction": 0.5, "field": "id"})
+        self.convert(
+            input="set",
+            steps=[{"map_batches": "steps.py:embed"}],
+            validation={"fraction": 0.5, "field": "id"},
+        )
         self.assertEqual(self.calls(), [*range(100)])
 
     def test_an_import_that_the_key_misses_is_reported(self):
         self.shard("a.jsonl", [1])
         self.write("lib/hidden.py", "")
         self.write("other.py", "import sys\nsys.path.append('lib')\nimport hidden\nkeep = len")
-        run = self.prepare(input="set", steps=[{"filter": "other.py:keep"}, {"filter": "steps.py:keep"}], tokenize=self.tokenize)
+        run = self.prepare(
+            input="set",
+            steps=[{"filter": "other.py:keep"}, {"filter": "steps.py:keep"}],
+            tokenize=self.tokenize,
+        )
         self.assertEqual(run.stderr.count("listed in depends_on"), 1)
         self.assertIn("hidden.py", run.stderr)
 
@@ -144,7 +176,10 @@ class Resume(PipelineCase):
         self.shard("a.jsonl", [1])
         self.write("hold-1", "")
         self.environment["TROUPE_DATA_TIMEOUT"] = "10s"
-        self.assertIn("timed out after 10s (TROUPE_DATA_TIMEOUT)", self.error(input="set", steps=[{"filter": "steps.py:keep"}]))
+        self.assertIn(
+            "timed out after 10s (TROUPE_DATA_TIMEOUT)",
+            self.error(input="set", steps=[{"filter": "steps.py:keep"}]),
+        )
 
 
 if __name__ == "__main__":

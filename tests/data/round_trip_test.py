@@ -38,18 +38,28 @@ def generate_kind(chance, depth):
     if choice < 0.7:
         item = generate_kind(chance, depth + 1)
         return lambda: [item() for _ in range(chance.randrange(3))]
-    members = {key: generate_kind(chance, depth + 1) for key in chance.sample(["a", "b", "a.b", "", "arguments"], chance.randint(1, 3))}
+    members = {
+        key: generate_kind(chance, depth + 1)
+        for key in chance.sample(["a", "b", "a.b", "", "arguments"], chance.randint(1, 3))
+    }
     if choice < 0.85:
         return lambda: {key: member() for key, member in members.items()}
     if choice < 0.93:
-        return lambda: {key: members[key]() for key in chance.sample(list(members), chance.randint(0, len(members)))}
+        return lambda: {
+            key: members[key]() for key in chance.sample(list(members), chance.randint(0, len(members)))
+        }
     return lambda: chance.choice(list(members.values()))()
 
 
 def generate_records(seed):
     chance = random.Random(seed)
-    columns = {f"column {number}": (generate_kind(chance, 0), chance.choice([1, 1, 0.6])) for number in range(150)}
-    return [{name: kind() for name, (kind, share) in columns.items() if chance.random() < share} for _ in range(12)]
+    columns = {
+        f"column {number}": (generate_kind(chance, 0), chance.choice([1, 1, 0.6])) for number in range(150)
+    }
+    return [
+        {name: kind() for name, (kind, share) in columns.items() if chance.random() < share}
+        for _ in range(12)
+    ]
 
 
 class RoundTrip(PipelineCase):
@@ -57,15 +67,25 @@ class RoundTrip(PipelineCase):
         """Unlike `assertEqual`, this tells 1, 1.0 and True apart, and it compares the order of nested keys."""
         self.assertEqual(len(actual), len(expected))
         for name in sorted({name for record in actual + expected for name in record}):
-            self.assertEqual(*([json.dumps(record[name]) if name in record else "absent" for record in some] for some in (actual, expected)), name)
+            self.assertEqual(
+                *(
+                    [json.dumps(record[name]) if name in record else "absent" for record in some]
+                    for some in (actual, expected)
+                ),
+                name,
+            )
 
     def test_generated_records(self):
         for seed in range(FIRST_SEED, LAST_SEED + 1):
             with self.subTest(seed=seed):
                 records = generate_records(seed)
                 self.write("in.jsonl", json_lines(records))
-                self.prepare("--overwrite", input="in.jsonl", output={"directory": "first", "shard_size": "16KiB"})
-                self.prepare("--overwrite", input="first", steps=["deduplicate"], output={"directory": "second"})
+                self.prepare(
+                    "--overwrite", input="in.jsonl", output={"directory": "first", "shard_size": "16KiB"}
+                )
+                self.prepare(
+                    "--overwrite", input="first", steps=["deduplicate"], output={"directory": "second"}
+                )
                 self.assert_same_fields(self.convert(input="second"), records)
 
     def test_tool_calls_do_not_gain_the_arguments_of_other_tools(self):
@@ -74,20 +94,40 @@ class RoundTrip(PipelineCase):
         self.assert_same_fields(self.convert(input="tables"), records)
 
     def test_regular_fields_keep_ordinary_types(self):
-        self.write("in.jsonl", json_lines([{"score": 1, "meta": {"tags": ["a"], "n": None}, "box": [0, 0.5], "note": "x"}, {"score": 2.5, "meta": {"tags": [], "n": 1}}]))
+        self.write(
+            "in.jsonl",
+            json_lines(
+                [
+                    {"score": 1, "meta": {"tags": ["a"], "n": None}, "box": [0, 0.5], "note": "x"},
+                    {"score": 2.5, "meta": {"tags": [], "n": 1}},
+                ]
+            ),
+        )
         self.prepare(input="in.jsonl", output={"directory": "out"})
         meta = pa.struct([("tags", pa.list_(pa.string())), ("n", pa.int64())])
-        self.assertEqual(parquet.read_table(self.directory / "out").schema.types, [pa.float64(), meta, pa.list_(pa.float64()), pa.string()])
+        self.assertEqual(
+            parquet.read_table(self.directory / "out").schema.types,
+            [pa.float64(), meta, pa.list_(pa.float64()), pa.string()],
+        )
 
     def test_the_records_in_a_member_of_a_json_document(self):
         records = [{"text": 'a "data": [', "data": {"x": [1]}}, {"text": "b"}]
-        self.write("in.json", json.dumps({"note": "data", "meta": {"data": [0]}, "data": records, "end": 1}, indent=1))
+        self.write(
+            "in.json",
+            json.dumps({"note": "data", "meta": {"data": [0]}, "data": records, "end": 1}, indent=1),
+        )
         self.assertEqual(self.convert(input="in.json", read={"field": "data"}), records)
-        self.assertIn('(found: "note", "meta", "data", "end"), got "rows"', self.error(input="in.json", read={"field": "rows"}))
+        self.assertIn(
+            '(found: "note", "meta", "data", "end"), got "rows"',
+            self.error(input="in.json", read={"field": "rows"}),
+        )
 
     def test_csv_cells_are_those_of_python(self):
         for text, records in (
-            ("Review Text\ngood; very good\nbad; very bad\n", [{"Review Text": "good; very good"}, {"Review Text": "bad; very bad"}]),
+            (
+                "Review Text\ngood; very good\nbad; very bad\n",
+                [{"Review Text": "good; very good"}, {"Review Text": "bad; very bad"}],
+            ),
             ("id,text,note\n1,a\n", [{"id": "1", "text": "a", "note": None}]),
             ('id,text\r\n1,"a\r\nb"\r\n', [{"id": "1", "text": "a\r\nb"}]),
         ):

@@ -48,15 +48,36 @@ class S3(PipelineCase):
     def test_output(self):
         records = [{"id": i, "text": "x" * 100} for i in range(200)]
         self.write("in.jsonl", json_lines(records))
-        pipeline = {"input": "in.jsonl", "validation": {"fraction": 0.5}, "output": {"directory": "s3://runs/cleaned", "shard_size": "4KiB"}}
+        pipeline = {
+            "input": "in.jsonl",
+            "validation": {"fraction": 0.5},
+            "output": {"directory": "s3://runs/cleaned", "shard_size": "4KiB"},
+        }
         self.assertIn("records to s3://runs/cleaned/train", self.prepare(**pipeline).stdout)
-        self.assertEqual(self.convert(input="s3://runs/cleaned", split="all", steps=[{"sort": "id"}]), records)
+        self.assertEqual(
+            self.convert(input="s3://runs/cleaned", split="all", steps=[{"sort": "id"}]), records
+        )
         self.assertIn("pass --overwrite", self.error(**pipeline))
         del pipeline["output"]["shard_size"]
         self.prepare("--overwrite", **pipeline)
-        self.assertEqual(sorted(key for key in self.store.objects() if key.startswith("cleaned")), [f"cleaned/{split}/{name}" for split in ("train", "validation") for name in ("_SUCCESS", "part-00000.parquet")])
-        self.assertIn("must be outside the input", self.error(input="s3://runs/cleaned", split="train", output={"directory": "s3://runs/cleaned/more"}))
-        self.assertIn("must be empty, but has train", self.error(input="in.jsonl", output={"directory": "s3://runs/cleaned"}))
+        self.assertEqual(
+            sorted(key for key in self.store.objects() if key.startswith("cleaned")),
+            [
+                f"cleaned/{split}/{name}"
+                for split in ("train", "validation")
+                for name in ("_SUCCESS", "part-00000.parquet")
+            ],
+        )
+        self.assertIn(
+            "must be outside the input",
+            self.error(
+                input="s3://runs/cleaned", split="train", output={"directory": "s3://runs/cleaned/more"}
+            ),
+        )
+        self.assertIn(
+            "must be empty, but has train",
+            self.error(input="in.jsonl", output={"directory": "s3://runs/cleaned"}),
+        )
         self.put("cleaned/train/_INCOMPLETE", b"troupe shards 1\n")
         self.assertIn("is incomplete", self.error(input="s3://runs/cleaned"))
         self.assertEqual(self.store.refused, [])

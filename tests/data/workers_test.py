@@ -18,7 +18,11 @@ FILES, LINES = 6, 12_000
 def workers(kind: str) -> list[int]:
     """Returns the processes of the live actors whose class name has this suffix."""
     listed = troupe("list", "actors", "--json").stdout
-    return [actor["pid"] for actor in json.loads(listed) if actor["class"].endswith(kind) and actor["phase"] == "alive"]
+    return [
+        actor["pid"]
+        for actor in json.loads(listed)
+        if actor["class"].endswith(kind) and actor["phase"] == "alive"
+    ]
 
 
 def kill(pid):
@@ -34,14 +38,22 @@ class Workers(unittest.TestCase):
     def setUp(self) -> None:
         self.directory = Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, self.directory)
-        self.texts = [f"file {file} line {line} {'x' * 350}" for file in range(FILES) for line in range(LINES)]
+        self.texts = [
+            f"file {file} line {line} {'x' * 350}" for file in range(FILES) for line in range(LINES)
+        ]
         for file in range(FILES):
             text = "\n".join(self.texts[file * LINES : (file + 1) * LINES])
-            (self.directory / f"{file}.txt").write_text(text) if file % 2 else (self.directory / f"{file}.gz").write_bytes(gzip.compress(text.encode(), 1))
+            (self.directory / f"{file}.txt").write_text(text) if file % 2 else (
+                self.directory / f"{file}.gz"
+            ).write_bytes(gzip.compress(text.encode(), 1))
 
     def test_a_worker_is_killed_in_each_stage(self) -> None:
         killed = {"Reader": 0, "functions": 0}
-        with subprocess.Popen(["data_probe", "records", "--slow", "--equal", str(self.directory)], stdout=subprocess.PIPE, text=True) as program:
+        with subprocess.Popen(
+            ["data_probe", "records", "--slow", "--equal", str(self.directory)],
+            stdout=subprocess.PIPE,
+            text=True,
+        ) as program:
             assert program.stdout is not None
             lines = []
             for line in program.stdout:

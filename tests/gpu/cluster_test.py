@@ -24,7 +24,11 @@ class Emulated(ClusterCase):
     def setUp(self):
         super().setUp()
         self.env = {name: value for name, value in self.env.items() if not name.startswith("NCCL_")}
-        self.env |= {"LD_LIBRARY_PATH": str(EMULATOR), "TROUPE_EMULATOR_DIRECTORY": str(self.directory), "HOME": str(self.directory)}
+        self.env |= {
+            "LD_LIBRARY_PATH": str(EMULATOR),
+            "TROUPE_EMULATOR_DIRECTORY": str(self.directory),
+            "HOME": str(self.directory),
+        }
         self.env |= {"TROUPE_EMULATOR_GPUS": "2"}
 
     def tearDown(self):
@@ -32,7 +36,18 @@ class Emulated(ClusterCase):
         self.assertEqual(violations.read_text() if violations.exists() else "", "")
 
     def scenario(self, name, status=0, options=(), **variables):
-        return self.call("troupe", "run", "--local", "--object-memory", "256MiB", *options, "gpu_cases", name, status=status, **variables)
+        return self.call(
+            "troupe",
+            "run",
+            "--local",
+            "--object-memory",
+            "256MiB",
+            *options,
+            "gpu_cases",
+            name,
+            status=status,
+            **variables,
+        )
 
     def install(self, directory, *names):
         directory.mkdir(parents=True, exist_ok=True)
@@ -88,7 +103,20 @@ class Actors(Emulated):
         self.start_head()
         self.start_node(NCCL_IB_HCA="mlx5_1")
         script = "echo is ${NCCL_SOCKET_IFNAME-unset} $NCCL_IB_HCA"
-        submit = ("troupe", "job", "submit", "--wait", "--gpus", "2", "--launch", "node", "--", "sh", "-c", script)
+        submit = (
+            "troupe",
+            "job",
+            "submit",
+            "--wait",
+            "--gpus",
+            "2",
+            "--launch",
+            "node",
+            "--",
+            "sh",
+            "-c",
+            script,
+        )
         self.assertRegex(self.call(*submit), r"(?s)limited to 1 CPUs for its 2 GPUs.*is =lo mlx5_1")
         (self.directory / ".nccl.conf").write_text("NCCL_SOCKET_IFNAME=ib0\n")
         self.assertIn("is unset mlx5_1", self.call(*submit))
@@ -98,7 +126,9 @@ class Actors(Emulated):
 
     def test_the_program_takes_a_gpu_that_no_actor_has(self):
         self.scenario("program_takes_a_free_gpu")
-        self.assertIn("needs its own GPU", self.scenario("program_takes_a_free_gpu", 1, TROUPE_EMULATOR_GPUS="1"))
+        self.assertIn(
+            "needs its own GPU", self.scenario("program_takes_a_free_gpu", 1, TROUPE_EMULATOR_GPUS="1")
+        )
 
     def test_copies_and_calls_wait_for_the_current_stream(self):
         for name in ("default_stream", "guarded_stream", "torch_stream"):
@@ -150,11 +180,20 @@ class Actors(Emulated):
 class Check(Emulated):
     def check(self, gpus, kills):
         del self.env["LD_LIBRARY_PATH"]
-        output = self.call("troupe", "gpu-check", "--emulate", *([] if gpus == 4 else [str(gpus)]), "--kills", str(kills))
+        output = self.call(
+            "troupe", "gpu-check", "--emulate", *([] if gpus == 4 else [str(gpus)]), "--kills", str(kills)
+        )
         self.assertEqual((self.work / "gpu-check.txt").read_text(), output)
-        for check in ("a job on all nodes", "copies between host and device", f"collectives on {gpus} ranks", r"GPU shares and CUDA IPC on \S+"):
+        for check in (
+            "a job on all nodes",
+            "copies between host and device",
+            f"collectives on {gpus} ranks",
+            r"GPU shares and CUDA IPC on \S+",
+        ):
             self.assertRegex(output, check + " +ok")
-        self.assertRegex(output, r"abort of waiting NCCL kernels +ok" if gpus > 1 else r"a second node +skipped")
+        self.assertRegex(
+            output, r"abort of waiting NCCL kernels +ok" if gpus > 1 else r"a second node +skipped"
+        )
         self.assertRegex(output, r"all_reduce .* busbw")
         self.assertIn("gpu-check: ok on the emulator", output)
 
@@ -177,24 +216,51 @@ class Check(Emulated):
     def test_the_last_lines_name_a_driver_that_is_too_old_for_pytorch(self):
         self.install_torch()
         output = self.call("troupe", "gpu-check", "--emulate", "1", status=1, TROUPE_EMULATOR_DRIVER="12040")
-        self.assertRegex(output, r"error: PyTorch: the NVIDIA driver is too old for PyTorch 2.16.0.* driver 580 .*\ngpu-check: failed\n$")
+        self.assertRegex(
+            output,
+            r"error: PyTorch: the NVIDIA driver is too old for PyTorch 2.16.0.* driver 580 .*\ngpu-check: failed\n$",
+        )
 
     def test_gpus_that_are_in_use_are_left_out(self):
         self.start_head()
         self.start_node("--name", "shared", TROUPE_EMULATOR_GPUS="3")
-        wait_for_output(self.start("troupe", "job", "submit", "--wait", "--gpus", "1", "--", "sh", "-c", "echo is $((6 * 7)); sleep 600"), "is 42")
+        wait_for_output(
+            self.start(
+                "troupe",
+                "job",
+                "submit",
+                "--wait",
+                "--gpus",
+                "1",
+                "--",
+                "sh",
+                "-c",
+                "echo is $((6 * 7)); sleep 600",
+            ),
+            "is 42",
+        )
         output = self.call("troupe", "gpu-check", "--cluster", "--kills", "0", TROUPE_EMULATOR_GPUS="3")
-        self.assertRegex(output, r"(?s)1 GPUs +skipped: they are in use.*collectives on 2 ranks +ok.*gpu-check: ok, but some checks were skipped")
+        self.assertRegex(
+            output,
+            r"(?s)1 GPUs +skipped: they are in use.*collectives on 2 ranks +ok.*gpu-check: ok, but some checks were skipped",
+        )
 
     def test_wrong_options_and_a_missing_cluster(self):
-        for option, value in (("--emulate", "0"), ("--emulate", "16"), ("--kills", "many"), ("--report", "missing/report")):
+        for option, value in (
+            ("--emulate", "0"),
+            ("--emulate", "16"),
+            ("--kills", "many"),
+            ("--report", "missing/report"),
+        ):
             self.assertIn(option, self.call("troupe", "gpu-check", option, value, status=2))
         self.assertIn("gpu-check: failed", self.call("troupe", "gpu-check", "--cluster", status=1))
 
 
 class Libraries(Emulated):
     def only_the_driver(self):
-        self.env["LD_LIBRARY_PATH"] = str(self.install(self.directory / "driver", "libcuda.so.1", "libnvidia-ml.so.1"))
+        self.env["LD_LIBRARY_PATH"] = str(
+            self.install(self.directory / "driver", "libcuda.so.1", "libnvidia-ml.so.1")
+        )
 
     def test_cuda_12_is_used_with_an_older_driver(self):
         self.env["TROUPE_EMULATOR_DRIVER"] = "12040"
@@ -233,13 +299,22 @@ class Libraries(Emulated):
         self.assertNotIn("gpus(1)", output)
 
     def test_an_old_nccl_is_refused(self):
-        self.assertIn("is NCCL 2.12.7, but GPU groups require 2.14.0", self.scenario("sum", 1, TROUPE_EMULATOR_NCCL="21207"))
+        self.assertIn(
+            "is NCCL 2.12.7, but GPU groups require 2.14.0",
+            self.scenario("sum", 1, TROUPE_EMULATOR_NCCL="21207"),
+        )
 
     @unittest.skipIf(os.environ.get("TROUPE_SANITIZE"), "a sanitizer's library must be loaded first")
     def test_a_loaded_nccl_is_used_and_two_copies_are_refused(self):
-        first, second = (self.install(self.directory / name, "libnccl.so.2") / "libnccl.so.2" for name in ("first", "second"))
+        first, second = (
+            self.install(self.directory / name, "libnccl.so.2") / "libnccl.so.2"
+            for name in ("first", "second")
+        )
         self.assertIn(str(first), self.doctor("troupe", "doctor", LD_PRELOAD=str(first))["NCCL"]["detail"])
-        self.assertIn("two copies of NCCL", self.doctor("troupe", "doctor", status=1, LD_PRELOAD=f"{first} {second}")["NCCL"]["detail"])
+        self.assertIn(
+            "two copies of NCCL",
+            self.doctor("troupe", "doctor", status=1, LD_PRELOAD=f"{first} {second}")["NCCL"]["detail"],
+        )
 
 
 class Doctor(Emulated):
@@ -251,21 +326,37 @@ class Doctor(Emulated):
         self.assertRegex(self.call("troupe", "doctor"), r"ok +driver +supports CUDA 13.0\n(.*\n)*0 errors")
 
     def test_problems_come_with_a_fix(self):
-        found = self.doctor("prlimit", "--nofile=1024:1024", "troupe", "doctor", TROUPE_EMULATOR_PEER_ACCESS="0")
+        found = self.doctor(
+            "prlimit", "--nofile=1024:1024", "troupe", "doctor", TROUPE_EMULATOR_PEER_ACCESS="0"
+        )
         for check, fix in (("peer access", "nvidia-smi topo"), ("open files", "ulimit")):
             self.assertEqual(found[check]["status"], "warning")
             self.assertIn(fix, found[check]["fix"])
-        self.assertIn("unset NCCL_SOCKET_IFNAME", self.doctor("troupe", "doctor", status=1, NCCL_SOCKET_IFNAME="=l")["network"]["fix"])
-        self.assertIn('CUDA_VISIBLE_DEVICES is "7"', self.doctor("troupe", "doctor", status=1, CUDA_VISIBLE_DEVICES="7")["CUDA"]["detail"])
-        self.assertIn("upgrade the driver", self.doctor("troupe", "doctor", status=1, TROUPE_EMULATOR_DRIVER="11080")["CUDA"]["detail"])
+        self.assertIn(
+            "unset NCCL_SOCKET_IFNAME",
+            self.doctor("troupe", "doctor", status=1, NCCL_SOCKET_IFNAME="=l")["network"]["fix"],
+        )
+        self.assertIn(
+            'CUDA_VISIBLE_DEVICES is "7"',
+            self.doctor("troupe", "doctor", status=1, CUDA_VISIBLE_DEVICES="7")["CUDA"]["detail"],
+        )
+        self.assertIn(
+            "upgrade the driver",
+            self.doctor("troupe", "doctor", status=1, TROUPE_EMULATOR_DRIVER="11080")["CUDA"]["detail"],
+        )
 
     def test_a_pytorch_that_cannot_use_the_gpus(self):
         self.install_torch()
         self.assertIn("2.16.0+test", self.doctor("troupe", "doctor")["PyTorch"]["detail"])
         found = self.doctor("troupe", "doctor", status=1, TROUPE_EMULATOR_DRIVER="12080")["PyTorch"]
-        self.assertIn("uses CUDA 13.2, which needs driver 580 or later, but this driver supports only CUDA 12.8", found["detail"])
+        self.assertIn(
+            "uses CUDA 13.2, which needs driver 580 or later, but this driver supports only CUDA 12.8",
+            found["detail"],
+        )
         self.install_torch(needs="libgone.so.9")
-        self.assertIn("libgone.so.9: cannot open", self.doctor("troupe", "doctor", status=1)["PyTorch"]["detail"])
+        self.assertIn(
+            "libgone.so.9: cannot open", self.doctor("troupe", "doctor", status=1)["PyTorch"]["detail"]
+        )
         self.install_torch(cuda=None)
         self.assertIn("built without CUDA", self.doctor("troupe", "doctor")["PyTorch"]["detail"])
 
@@ -285,7 +376,9 @@ class Doctor(Emulated):
         self.start_head()
         self.start_node("--name", "half", CUDA_VISIBLE_DEVICES="1")
         self.start_node("--name", "none", CUDA_VISIBLE_DEVICES="")
-        self.assertIn("1 x Emulated GPU", self.doctor("troupe", "doctor", "--cluster")["half", "GPUs"]["detail"])
+        self.assertIn(
+            "1 x Emulated GPU", self.doctor("troupe", "doctor", "--cluster")["half", "GPUs"]["detail"]
+        )
         self.call("troupe", "drain", "half")
         self.assertEqual(self.doctor("troupe", "doctor", "--cluster")["half", "node"]["status"], "skipped")
 
@@ -307,7 +400,11 @@ class TwoHosts(Emulated):
         super().setUp()
         self.network = Namespaces(3, f"troupe-gpu-{os.getpid()}")
         self.addCleanup(self.network.remove)
-        self.env |= {"TROUPE_TOKEN": "5a" * 32, "TROUPE_HEAD": f"{self.network.address(0)}:7000", "TROUPE_EMULATOR_GPUS": "5"}
+        self.env |= {
+            "TROUPE_TOKEN": "5a" * 32,
+            "TROUPE_HEAD": f"{self.network.address(0)}:7000",
+            "TROUPE_EMULATOR_GPUS": "5",
+        }
         self.start_head("--host", self.network.address(0), "--port", "7000", prefix=self.on(0))
         for host in (0, 1):
             ip_in(self.network.space(host), "link", "add", "name", "ib0", "type", "bridge")
@@ -319,13 +416,24 @@ class TwoHosts(Emulated):
 
     def add_nodes(self, gpus, hosts=(0, 1)):
         for host in hosts:
-            arguments = ["--name", f"host{host}", "--host", self.network.address(host), "--gpus", str(gpus), "--object-memory", "64MiB"]
+            arguments = [
+                "--name",
+                f"host{host}",
+                "--host",
+                self.network.address(host),
+                "--gpus",
+                str(gpus),
+                "--object-memory",
+                "64MiB",
+            ]
             self.start_node("--cpus", "8", *arguments, prefix=self.on(host))
 
     def test_nccl_uses_the_interface_of_the_node(self):
         self.add_nodes(1)
         self.call(*self.on(0, "gpu_cases", "sum"))
-        self.assertIn("Connect to 10.94.", self.call(*self.on(0, "gpu_cases", "sum"), status=1, NCCL_SOCKET_IFNAME="ib"))
+        self.assertIn(
+            "Connect to 10.94.", self.call(*self.on(0, "gpu_cases", "sum"), status=1, NCCL_SOCKET_IFNAME="ib")
+        )
 
     def test_a_rank_that_exits_flushes_its_data(self):
         self.add_nodes(1)
@@ -344,12 +452,21 @@ class TwoHosts(Emulated):
     def test_gpu_check_with_killed_ranks(self):
         self.add_nodes(2)
         del self.env["LD_LIBRARY_PATH"]
-        output = self.call(*self.on(0, "troupe", "gpu-check", "--cluster", "--emulate", "5", "--kills", "12", "--seed", "1000"))
-        self.assertRegex(output, r"(?s)4 on host0, host1.*kernels +ok.*re-forming: 12 +ok.*IPC on host1 +ok.*gpu-check: ok on the emulator\n$")
+        output = self.call(
+            *self.on(
+                0, "troupe", "gpu-check", "--cluster", "--emulate", "5", "--kills", "12", "--seed", "1000"
+            )
+        )
+        self.assertRegex(
+            output,
+            r"(?s)4 on host0, host1.*kernels +ok.*re-forming: 12 +ok.*IPC on host1 +ok.*gpu-check: ok on the emulator\n$",
+        )
 
     def test_the_doctor_finds_nodes_that_cannot_reach_each_other(self):
         self.add_nodes(1, hosts=(0, 1, 2))
-        self.assertEqual(self.doctor(*self.on(0, "troupe", "doctor", "--cluster"))["host1", "reachability"]["status"], "ok")
+        self.assertEqual(
+            self.doctor(*self.on(0, "troupe", "doctor", "--cluster"))["host1", "reachability"]["status"], "ok"
+        )
         ip_in(self.network.space(1), "route", "add", "prohibit", self.network.address(2))
         found = self.doctor(*self.on(0, "troupe", "doctor", "--cluster"), status=1)
         self.assertEqual(found["host0", "reachability"]["status"], "ok")

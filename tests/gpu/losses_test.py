@@ -21,7 +21,11 @@ class Losses(unittest.TestCase):
             compare_losses(shifted({30}, 0.01), REFERENCE, 20, is_f32=True)
 
     def test_a_wrong_model_optimizer_or_recovery_fails(self):
-        for steps, where in (({0}, "first step"), (range(5, 20), "before the loss"), (range(25, 50), "after the loss")):
+        for steps, where in (
+            ({0}, "first step"),
+            (range(5, 20), "before the loss"),
+            (range(25, 50), "after the loss"),
+        ):
             with self.assertRaisesRegex(ValueError, where):
                 compare_losses(shifted(steps, 0.2), REFERENCE, 20, is_f32=False)
 

@@ -34,7 +34,9 @@ class Objects(GraphCase):
         self.finish(self.start_case("fragmented"))
 
     def test_a_constructor_argument_lives_as_long_as_its_actor(self):
-        self.run_with_loss("constructor_argument", lambda: wait_until(lambda: self.stores()["home"]["objects"] == 0))
+        self.run_with_loss(
+            "constructor_argument", lambda: wait_until(lambda: self.stores()["home"]["objects"] == 0)
+        )
 
     def test_a_stream_is_limited_in_bytes(self):
         self.finish(self.start_case("stream_window"))

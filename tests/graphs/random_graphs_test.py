@@ -42,8 +42,17 @@ class RandomGraphs(GraphCase):
         return failures
 
     def leftovers(self):
-        files = [str(path) for name in self.nodes for path in (self.directory / name).glob("**/objects/*") if path.is_file()]
-        return files + [store for store in self.stores().values() if store["objects"] or store["spilled"] or store["users"]]
+        files = [
+            str(path)
+            for name in self.nodes
+            for path in (self.directory / name).glob("**/objects/*")
+            if path.is_file()
+        ]
+        return files + [
+            store
+            for store in self.stores().values()
+            if store["objects"] or store["spilled"] or store["users"]
+        ]
 
     def test_results_equal_those_of_a_serial_run(self):
         self.add_node("--cpus", "1", name="home")
@@ -56,7 +65,12 @@ class RandomGraphs(GraphCase):
             seeds = range(first, min(first + ROUND, LAST_SEED + 1))
             failed = self.run_round(driver, seeds)
             failures += failed
-            print(*failed, f"{seeds[-1] - FIRST_SEED + 1} seeds, {len(failures)} failures", sep="", file=sys.stderr)
+            print(
+                *failed,
+                f"{seeds[-1] - FIRST_SEED + 1} seeds, {len(failures)} failures",
+                sep="",
+                file=sys.stderr,
+            )
         self.assertEqual(failures, [])
         self.assertGreater(self.stores()["home"]["spills"], 0)
         wait_until(lambda: not self.leftovers(), lambda: str(self.leftovers()))

@@ -19,7 +19,11 @@ class HealthCase(ClusterCase):
         if not EMULATOR.exists():
             self.skipTest("the GPU emulator needs the CUDA headers")
         (self.directory / name).mkdir(exist_ok=True)
-        return {"LD_LIBRARY_PATH": str(EMULATOR), "TROUPE_EMULATOR_DIRECTORY": str(self.directory / name), "TROUPE_EMULATOR_GPUS": str(gpus)}
+        return {
+            "LD_LIBRARY_PATH": str(EMULATOR),
+            "TROUPE_EMULATOR_DIRECTORY": str(self.directory / name),
+            "TROUPE_EMULATOR_GPUS": str(gpus),
+        }
 
     def add_node(self, name, *arguments, cpus=1, gpus=0, **variables):
         variables |= self.emulated(name, gpus) if gpus else {}
@@ -44,7 +48,9 @@ class HealthCase(ClusterCase):
     def held(self, count):
         """Waits until that many ranks have reached the step `hold`, and returns their nodes and process IDs."""
         wait_until(lambda: len(list(self.directory.glob("held-*"))) >= count)
-        return sorted((path.name.split("-")[1], int(path.name.split("-")[2])) for path in self.directory.glob("held-*"))
+        return sorted(
+            (path.name.split("-")[1], int(path.name.split("-")[2])) for path in self.directory.glob("held-*")
+        )
 
     def touch(self, name):
         (self.directory / name).touch()

@@ -52,9 +52,14 @@ class Nodes(HealthCase):
             self.inject("a", gpu, xid)
         for gpu, xid in enumerate((63, 48)):
             self.inject("b", gpu, xid)
-        wait_until(lambda: self.call("troupe", "events").count("stays in service") == 5, lambda: self.call("troupe", "events"))
+        wait_until(
+            lambda: self.call("troupe", "events").count("stays in service") == 5,
+            lambda: self.call("troupe", "events"),
+        )
         wait_until(lambda: (self.faults("a"), self.faults("b")) == ({(4, "xid"), (5, "xid")}, {(0, "xid")}))
-        self.assertRegex(self.call("troupe", "events"), r"GPU 2 of node a had an error, and stays in service\W+Xid 137")
+        self.assertRegex(
+            self.call("troupe", "events"), r"GPU 2 of node a had an error, and stays in service\W+Xid 137"
+        )
         self.assertIn('got "all"', self.call("troupe", "node", "--fault-xids", "all", status=2))
 
     def test_a_rank_whose_cuda_context_has_failed_is_restarted(self):
@@ -73,13 +78,26 @@ class Nodes(HealthCase):
         self.start_head()
         self.add_node("a", gpus=2, TROUPE_EMULATOR_FASTEST_LAST="1")
         machine = self.emulated("a", 2) | {"TROUPE_EMULATOR_FASTEST_LAST": "1"}
-        self.call("troupe", "job", "submit", "--gpus", "1", "--", "sh", "-c", "mkdir once && gpu_fault 0 48", **machine)
+        self.call(
+            "troupe",
+            "job",
+            "submit",
+            "--gpus",
+            "1",
+            "--",
+            "sh",
+            "-c",
+            "mkdir once && gpu_fault 0 48",
+            **machine,
+        )
         self.assertEqual(wait_until(lambda: self.faults("a")), {(0, "xid")})
 
     def test_actors_do_not_inherit_the_slurm_allocation_of_their_node(self):
         self.start_head()
         self.add_node("a", SLURM_NTASKS="1", SITE="lab")
-        self.assertIn("is lab unset", self.call("security_probe", "shell", "echo is $SITE ${SLURM_NTASKS-unset}"))
+        self.assertIn(
+            "is lab unset", self.call("security_probe", "shell", "echo is $SITE ${SLURM_NTASKS-unset}")
+        )
 
     def test_a_node_joins_only_when_it_monitors_xid_errors(self):
         self.start_head()
@@ -96,7 +114,13 @@ class Nodes(HealthCase):
 
     def test_a_failing_health_check_moves_a_job(self):
         self.start_head()
-        self.add_node("a", "--health-check", "if [ -e sick ]; then echo ib0 is down; exit 3; fi", "--health-check-interval", "100ms")
+        self.add_node(
+            "a",
+            "--health-check",
+            "if [ -e sick ]; then echo ib0 is down; exit 3; fi",
+            "--health-check-interval",
+            "100ms",
+        )
         self.call("troupe", "job", "submit", "--", "sleep", "1000")
         wait_until(self.node_of_job)
         self.add_node("b")
@@ -125,7 +149,10 @@ class Nodes(HealthCase):
         first = wait_until(self.node_of_job)
         self.inject("shared", 0, 48)
         wait_until(lambda: self.node_of_job() not in (None, first), lambda: self.call("troupe", "status"))
-        wait_until(lambda: first not in [node["name"] for node in self.listed("nodes") if node["alive"]], lambda: self.call("troupe", "status"))
+        wait_until(
+            lambda: first not in [node["name"] for node in self.listed("nodes") if node["alive"]],
+            lambda: self.call("troupe", "status"),
+        )
 
 
 if __name__ == "__main__":

@@ -26,13 +26,20 @@ class Stalls(HealthCase):
         self.add_node("a")
         at_once = min(RUNS, 4)
         for seed in range(0, RUNS, at_once):
-            runs = [json.loads(line) for line in self.call("health_probe", "stall", f"seed={seed} runs={at_once}").splitlines() if line.startswith("{")]
+            runs = [
+                json.loads(line)
+                for line in self.call("health_probe", "stall", f"seed={seed} runs={at_once}").splitlines()
+                if line.startswith("{")
+            ]
             self.assertEqual(len(runs), at_once * len(VERDICTS))
             for run in runs:
                 with self.subTest(seed=seed, fault=run["fault"]):
                     self.assertRegex(run["error"], VERDICTS[run["fault"]].format(run["culprit"]))
                     if run["fault"] == "hang":
-                        self.assertRegex(run["error"], rf"the stack of rank {run['culprit']}:(?s:.*)(wait_for_release|troupe stack)")
+                        self.assertRegex(
+                            run["error"],
+                            rf"the stack of rank {run['culprit']}:(?s:.*)(wait_for_release|troupe stack)",
+                        )
 
     def test_nodes_that_stall_together_are_reported_and_kept(self):
         self.start_head("--heartbeat-timeout", "4s")
@@ -46,7 +53,10 @@ class Stalls(HealthCase):
         self.call("troupe", "job", "submit", "--wait", "--nodes", "3", "--launch", "node", "--", "true")
         self.assertNotIn("was lost", self.call("troupe", "events"))
 
-    @unittest.skipIf(SANITIZER == "thread", "under ThreadSanitizer, a stack trace takes longer than the report waits for it")
+    @unittest.skipIf(
+        SANITIZER == "thread",
+        "under ThreadSanitizer, a stack trace takes longer than the report waits for it",
+    )
     def test_the_report_of_a_hang_includes_the_stack(self):
         self.start_head()
         self.add_node("a")
@@ -57,7 +67,10 @@ class Stalls(HealthCase):
         self.add_node("a")
         program = self.start("health_probe", "busy")
         wait_until(lambda: [actor for actor in self.listed("actors") if actor["phase"] == "alive"])
-        wait_until(lambda: "wait_for_release" in self.call("troupe", "stack", "busy"), lambda: self.call("troupe", "stack", "busy"))
+        wait_until(
+            lambda: "wait_for_release" in self.call("troupe", "stack", "busy"),
+            lambda: self.call("troupe", "stack", "busy"),
+        )
         self.assertNotRegex(self.call("troupe", "stack", "busy"), "wait_for_release.* at /usr/")
         self.assertIn("main", self.call("troupe", "stack", f"job:{self.listed('jobs')[0]['job']}"))
         self.assertIn("absent", self.call("troupe", "stack", "absent", status=1))

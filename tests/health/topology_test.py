@@ -31,7 +31,11 @@ class Topology(HealthCase):
         self.assertEqual(set(self.probe("train", "require=rack")["nodes"]), {"b", "d"})
         self.assertEqual(set(self.probe("gang", "size=3 exclude=b")["nodes"]), {"a", "c", "d"})
         submit = ("troupe", "job", "submit", "--nodes", "2", "--require-topology")
-        job = str(self.result(self.start(*submit, "rack", "--json", "--", "health_probe", "train", "require=rack"))["job"])
+        job = str(
+            self.result(self.start(*submit, "rack", "--json", "--", "health_probe", "train", "require=rack"))[
+                "job"
+            ]
+        )
         self.call("troupe", "job", "wait", job)
         self.assertRegex(self.call("troupe", "job", "logs", job), '"nodes": "(bd|db)"')
         self.assertIn("within one rack", self.call("troupe", "job", "status", job))
@@ -39,7 +43,22 @@ class Topology(HealthCase):
         self.assertIn("empty value", self.call(*submit, "", "--", "true", status=2))
         self.assertIn("within one rack", self.call("health_probe", "gang", "size=3 require=rack", status=1))
         self.assertIn("can never fit", self.call("health_probe", "gang", "size=4 exclude=a", status=1))
-        self.assertIn("--require-topology rack", self.call("troupe", "job", "submit", "--nodes", "2", "--wait", "--", "health_probe", "train", "require=rack", status=1))
+        self.assertIn(
+            "--require-topology rack",
+            self.call(
+                "troupe",
+                "job",
+                "submit",
+                "--nodes",
+                "2",
+                "--wait",
+                "--",
+                "health_probe",
+                "train",
+                "require=rack",
+                status=1,
+            ),
+        )
 
     def test_the_ranks_of_a_rack_are_adjacent(self):
         self.start_head()
@@ -58,9 +77,17 @@ class Topology(HealthCase):
         (self.directory / "cluster.yaml").write_text("nodes: [{count: 128, gpus: 8, rack_size: 8}]")
         write_mixed_trace(self.directory / "trace.csv", 1)
         command = ("troupe", "simulate", "--cluster", "cluster.yaml", "--trace", "trace.csv", "--json")
-        blind, aware, waiting = (json.loads(self.call(*command, *arguments)) for arguments in (["--ignore-topology"], [], ["--topology-wait", "30min"]))
+        blind, aware, waiting = (
+            json.loads(self.call(*command, *arguments))
+            for arguments in (["--ignore-topology"], [], ["--topology-wait", "30min"])
+        )
         for result in (blind, aware, waiting):
-            print({key: result[key] for key in ("split_starts", "multi_node_starts", "utilisation", "average_completion_s")})
+            print(
+                {
+                    key: result[key]
+                    for key in ("split_starts", "multi_node_starts", "utilisation", "average_completion_s")
+                }
+            )
         self.assertLess(aware["split_starts"], blind["split_starts"])
         self.assertLessEqual(waiting["split_starts"], 0.2 * blind["split_starts"])
         self.assertAlmostEqual(waiting["utilisation"], blind["utilisation"], delta=0.02)
@@ -72,11 +99,42 @@ class Topology(HealthCase):
         self.env |= {"TROUPE_TOKEN": "5a" * 32, "TROUPE_HEAD": f"{network.address(0)}:7000"}
         self.start_head("--host", network.address(0), "--port", "7000", prefix=network.command(0, []))
         for host, name in enumerate("abcd"):
-            self.start_node("--name", name, "--host", network.address(host), "--object-memory", "16MiB", prefix=network.command(host, []))
+            self.start_node(
+                "--name",
+                name,
+                "--host",
+                network.address(host),
+                "--object-memory",
+                "16MiB",
+                prefix=network.command(host, []),
+            )
         for host, rate in enumerate(("200mbit", "200mbit", "5mbit", "200mbit")):
-            subprocess.run(network.command(host, ["tc", "qdisc", "replace", "dev", "eth", "root", "tbf", "rate", rate, "burst", "64kb", "latency", "20ms"]), check=True)
+            subprocess.run(
+                network.command(
+                    host,
+                    [
+                        "tc",
+                        "qdisc",
+                        "replace",
+                        "dev",
+                        "eth",
+                        "root",
+                        "tbf",
+                        "rate",
+                        rate,
+                        "burst",
+                        "64kb",
+                        "latency",
+                        "20ms",
+                    ],
+                ),
+                check=True,
+            )
         rows = json.loads(self.call(*network.command(0, ["troupe", "doctor", "--network", "--json"])))
-        self.assertRegex([row["detail"] for row in rows if row["check"] == "bandwidth"][0], r"^every link from node c is slow: 0\.00")
+        self.assertRegex(
+            [row["detail"] for row in rows if row["check"] == "bandwidth"][0],
+            r"^every link from node c is slow: 0\.00",
+        )
 
 
 if __name__ == "__main__":

@@ -22,7 +22,9 @@ class Training(HealthCase):
     def test_the_loss_of_a_node_and_of_all_ranks_costs_a_few_steps(self):
         expected = self.probe("train", "steps=8")["weight"]
         # A parameter has 12 bytes of state.
-        training = self.start("health_probe", "train", f"steps=8 peers=3 hold=7 size={(STATE_MIB << 20) // 12}")
+        training = self.start(
+            "health_probe", "train", f"steps=8 peers=3 hold=7 size={(STATE_MIB << 20) // 12}"
+        )
         ranks = self.held(2)
         self.add_node("c")
         self.nodes["a"].kill()

@@ -30,7 +30,12 @@ class Affinity(JobsCase):
             second, other = self.start("1")
             self.assertEqual(other, set(TWO_CPUS) - own)
             self.cluster.run("job", "stop", second)
-        self.assertEqual(self.cluster.text("job", "exec", first, "--", "python3", "-c", "import os; print(os.sched_getaffinity(0))"), f"{own}\n")
+        self.assertEqual(
+            self.cluster.text(
+                "job", "exec", first, "--", "python3", "-c", "import os; print(os.sched_getaffinity(0))"
+            ),
+            f"{own}\n",
+        )
 
     def test_fractions_share_a_cpu_and_leave_the_other_free(self):
         self.cluster.start_node("a", "--cpus", "2", **ON_TWO_CPUS)

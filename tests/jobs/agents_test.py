@@ -10,7 +10,9 @@ from support.waiting import wait_until
 
 NODE = ("--cpus", "4", "--gpus", "2")
 # The first attempt runs until it is ended. A later one succeeds only if the first one's command no longer exists.
-FIRST_ATTEMPT_HANGS = f"exec 9> lock; flock -n 9 || exit 9; {WRITE_PID}; [ $TROUPE_ATTEMPT != 1 ] || exec sleep 1000"
+FIRST_ATTEMPT_HANGS = (
+    f"exec 9> lock; flock -n 9 || exit 9; {WRITE_PID}; [ $TROUPE_ATTEMPT != 1 ] || exec sleep 1000"
+)
 # It needs some time to save, and a second SIGTERM does not interrupt that.
 SAVES = f"[ ! -e state ] || exit 0; trap 'trap \"\" TERM; sleep 0.3; echo saved > state; exit 1' TERM; {WRITE_PID}; {UNTIL_GO}"
 
@@ -37,13 +39,17 @@ class Adoption(JobsCase):
     def check_adoption(self, signal_number):
         cluster = self.new_cluster()
         cluster.start_node("worker1", *NODE)
-        number = cluster.submit_script(f"echo $CUDA_VISIBLE_DEVICES; {WRITE_PID}; {UNTIL_GO}; echo done", "--gpus", "1")
+        number = cluster.submit_script(
+            f"echo $CUDA_VISIBLE_DEVICES; {WRITE_PID}; {UNTIL_GO}; echo done", "--gpus", "1"
+        )
         pid = cluster.wait_for_pid()
         cluster.signal_agent("worker1", signal_number)
         self.wait_until_missing(cluster, number)
         cluster.start_node("worker1", *NODE)
 
-        other_gpu = cluster.run("job", "submit", "--wait", "--gpus", "1", "--", "printenv", "CUDA_VISIBLE_DEVICES").stdout
+        other_gpu = cluster.run(
+            "job", "submit", "--wait", "--gpus", "1", "--", "printenv", "CUDA_VISIBLE_DEVICES"
+        ).stdout
         (node,) = [node for node in cluster.listed("nodes") if node["alive"]]
         self.assertLessEqual(node["free"].get("gpu", 0), 1)
         both_gpus = cluster.submit("--gpus", "2", "--", "true")
@@ -106,7 +112,9 @@ class Adoption(JobsCase):
         cluster.start_node("worker1", *NODE)
         script = f"{WRITE_PID}; until [ -e write ]; do sleep 0.05; done; echo out; echo err >&2; {UNTIL_GO}"
         with open(cluster.directory / "stdout", "wb") as stdout:
-            client = cluster.start("troupe", "job", "submit", "--wait", "--", "sh", "-c", script, stdout=stdout)
+            client = cluster.start(
+                "troupe", "job", "submit", "--wait", "--", "sh", "-c", script, stdout=stdout
+            )
         cluster.wait_for_pid()
         wait_until(client.output, "the client to announce the job")
         client.send_signal(signal.SIGSTOP)
@@ -126,7 +134,9 @@ class Adoption(JobsCase):
         cluster = self.new_cluster()
         for name in ("worker1", "worker2"):
             cluster.start_node(name, *NODE)
-        number = cluster.submit_script(f"{WRITE_PID}; {UNTIL_GO}; exit 3", "--nodes", "2", "--launch", "node", "--no-requeue")
+        number = cluster.submit_script(
+            f"{WRITE_PID}; {UNTIL_GO}; exit 3", "--nodes", "2", "--launch", "node", "--no-requeue"
+        )
         cluster.wait_for_lines("pids", 2)
         cluster.crash_node("worker2")
         cluster.go()
@@ -227,7 +237,9 @@ class Shutdown(JobsCase):
         cluster, number = self.start_saving_job()
         cluster.signal_agent("a", signal.SIGTERM)
         cluster.wait_for_state(number, "succeeded")
-        self.assertEqual((cluster.causes(number), cluster.lines("state")), (["node_lost", "exited"], ["saved"]))
+        self.assertEqual(
+            (cluster.causes(number), cluster.lines("state")), (["node_lost", "exited"], ["saved"])
+        )
 
     def test_a_node_with_a_grace_period_requeues_its_job(self):
         cluster, number = self.start_saving_job("--grace-period", "20s")

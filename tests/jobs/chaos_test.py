@@ -73,7 +73,9 @@ class Fault:
     def draw(cls, rng, target):
         number = rng.choice(HEAD_SIGNALS if target == "head" else AGENT_SIGNALS)
         # Some stalls exceed the heartbeat timeout.
-        return cls(target, number, rng.uniform(0, 0.3), rng.uniform(0, 0.5 if number == signal.SIGSTOP else 0.1))
+        return cls(
+            target, number, rng.uniform(0, 0.3), rng.uniform(0, 0.5 if number == signal.SIGSTOP else 0.1)
+        )
 
 
 def start_node(cluster, name):
@@ -104,11 +106,23 @@ class Run:
     def submit(self, submission):
         """Both commands may fail, because the head may be down."""
         time.sleep(submission.delay)
-        options = ["--json", "--name", submission.name, "--retries", submission.retries, "--grace-period", "300ms"]
+        options = [
+            "--json",
+            "--name",
+            submission.name,
+            "--retries",
+            submission.retries,
+            "--grace-period",
+            "300ms",
+        ]
         options += ["--env", f"GIVEN={submission.name}"]
         if submission.indexes != [None]:
             options += ["--array", "0-2%2"]
-        variables = {"TROUPE_USER": self.user, "TEST_RUN": str(self.cluster.work), "INHERITED": submission.name}
+        variables = {
+            "TROUPE_USER": self.user,
+            "TEST_RUN": str(self.cluster.work),
+            "INHERITED": submission.name,
+        }
         if submission.optional:
             variables["OPTIONAL"] = submission.optional
         command = ("sh", "-c", SCRIPT, "sh", submission.seconds, submission.failures)
@@ -142,7 +156,9 @@ class Run:
         done = self.cluster.run("job", "list", "--user", self.user, "--json", status=status)
         jobs = [json.loads(line) for line in done.stdout.splitlines()]
         for job in jobs:
-            assert self.seen_finished.get(job["job"], job["state"]) == job["state"], f"it was {self.seen_finished[job['job']]}: {job}"
+            assert self.seen_finished.get(job["job"], job["state"]) == job["state"], (
+                f"it was {self.seen_finished[job['job']]}: {job}"
+            )
             if job["state"] in FINAL_STATES:
                 self.seen_finished[job["job"]] = job["state"]
         return jobs
@@ -177,7 +193,9 @@ class Run:
         assert all(line[1:] == own for line in lines), f"it ran with another environment: {context}"
         ran = [int(line[0]) for line in lines]
         assert len(ran) == len(set(ran)), f"an attempt ran twice: {context}"
-        assert set(ran) <= {attempt["attempt"] for attempt in job["history"]}, f"an attempt is not recorded: {context}"
+        assert set(ran) <= {attempt["attempt"] for attempt in job["history"]}, (
+            f"an attempt is not recorded: {context}"
+        )
 
         was_shut_down = any(fault.number == signal.SIGTERM for fault in self.faults)
         may_be_stopped = submission.stop_after is not None
@@ -186,13 +204,19 @@ class Run:
         for attempt in job["history"]:
             if attempt["cause"] == "exited":
                 status = FAILURE_STATUS if attempt["attempt"] <= submission.failures else 0
-                assert attempt["attempt"] in ran and attempt["status"] == status, f"an exit status is wrong: {context}"
-                assert status != 0 or attempt is job["history"][-1], f"it ran again after a success: {context}"
+                assert attempt["attempt"] in ran and attempt["status"] == status, (
+                    f"an exit status is wrong: {context}"
+                )
+                assert status != 0 or attempt is job["history"][-1], (
+                    f"it ran again after a success: {context}"
+                )
             elif attempt["attempt"] in ran:
                 assert was_shut_down or may_be_stopped, f"a running command was lost: {context}"
         assert job["attempts"] <= submission.retries + 1, f"it has too many attempts: {context}"
         if job["state"] == "succeeded":
-            assert (job["history"][-1]["cause"], job["history"][-1]["status"]) == ("exited", 0), f"no attempt succeeded: {context}"
+            assert (job["history"][-1]["cause"], job["history"][-1]["status"]) == ("exited", 0), (
+                f"no attempt succeeded: {context}"
+            )
         if job["state"] == "failed":
             assert job["attempts"] == submission.retries + 1, f"it failed with retries left: {context}"
 
@@ -200,9 +224,13 @@ class Run:
         for submission in self.submissions:
             own = [job for job in jobs if job["name"] == submission.name]
             if submission.name in self.acknowledged:
-                assert [job["job"] for job in own] == self.acknowledged[submission.name], f"{submission} became {own}"
+                assert [job["job"] for job in own] == self.acknowledged[submission.name], (
+                    f"{submission} became {own}"
+                )
             # A submission that was not acknowledged may exist too, but only as a whole.
-            assert [job["array_index"] for job in own] in ([], submission.indexes), f"{submission} became {own}"
+            assert [job["array_index"] for job in own] in ([], submission.indexes), (
+                f"{submission} became {own}"
+            )
             for job in own:
                 self.check_job(submission, job)
         assert not self.cluster.lines("overlaps"), f"attempts overlapped: {self.cluster.lines('overlaps')}"
@@ -217,23 +245,36 @@ class Run:
             restart_exited_nodes(self.cluster)
             return not processes_with("TEST_RUN", self.cluster.work)
 
-        wait_until(no_process_is_left, lambda: f"the exit of the processes {processes_with('TEST_RUN', self.cluster.work)}")
+        wait_until(
+            no_process_is_left,
+            lambda: f"the exit of the processes {processes_with('TEST_RUN', self.cluster.work)}",
+        )
         self.check(jobs)
         self.cluster.kill_head()
         self.cluster.start_head()
         after = self.observe()
-        assert list(map(outcome, after)) == list(map(outcome, jobs)), f"a restart of the head changed {jobs} to {after}"
+        assert list(map(outcome, after)) == list(map(outcome, jobs)), (
+            f"a restart of the head changed {jobs} to {after}"
+        )
         return jobs
 
 
 def print_failure(cluster, seed, run):
-    print(f"seed {seed} failed; repeat it with --runs 1 --seed {seed}", *run.submissions, *run.faults, sep="\n", file=sys.stderr)
+    print(
+        f"seed {seed} failed; repeat it with --runs 1 --seed {seed}",
+        *run.submissions,
+        *run.faults,
+        sep="\n",
+        file=sys.stderr,
+    )
     for process in cluster.processes[-8:]:
         print(f"--- {' '.join(process.args)}\n{process.output()[-3000:]}", file=sys.stderr)
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("--runs", type=int, default=8, help="number of runs (default: 8)")
     parser.add_argument("--seed", type=int, default=1, help="seed of the first run (default: 1)")
     arguments = parser.parse_args()
@@ -250,11 +291,17 @@ def main():
             except Exception:
                 print_failure(cluster, seed, run)
                 raise
-            faults.update(f"{'head' if fault.target == 'head' else 'agent'} {fault.number.name}" for fault in run.faults)
+            faults.update(
+                f"{'head' if fault.target == 'head' else 'agent'} {fault.number.name}" for fault in run.faults
+            )
             if count % 50 == 0:
                 print(f"{count} of {arguments.runs} runs passed", flush=True)
         now = {job["job"]: outcome(job) for job in cluster.jobs()}
-        changed = {job: (outcomes.get(job), now.get(job)) for job in outcomes | now if outcomes.get(job) != now.get(job)}
+        changed = {
+            job: (outcomes.get(job), now.get(job))
+            for job in outcomes | now
+            if outcomes.get(job) != now.get(job)
+        }
         assert not changed, f"later runs changed these jobs: {changed}"
     states = collections.Counter(job["state"] for job in outcomes.values())
     assert states["succeeded"] or arguments.runs < 5, f"no job succeeded: {states}"

@@ -6,8 +6,34 @@ import unittest
 from support.job_cluster import UNTIL_GO, SharedClusterCase
 from support.waiting import wait_until
 
-OLD_KEYS = ["job", "name", "state", "node", "command", "status", "attempts", "submitted", "began", "ended", "note"]
-NEW_KEYS = ["user", "queue", "cpus", "gpus", "nodes", "held", "wait_reason", "restarts", "array", "array_index", "time_limit", "estimate", "kind"]
+OLD_KEYS = [
+    "job",
+    "name",
+    "state",
+    "node",
+    "command",
+    "status",
+    "attempts",
+    "submitted",
+    "began",
+    "ended",
+    "note",
+]
+NEW_KEYS = [
+    "user",
+    "queue",
+    "cpus",
+    "gpus",
+    "nodes",
+    "held",
+    "wait_reason",
+    "restarts",
+    "array",
+    "array_index",
+    "time_limit",
+    "estimate",
+    "kind",
+]
 
 
 class Commands(SharedClusterCase):
@@ -25,17 +51,29 @@ class Arrays(Commands):
     def test_each_job_has_its_index(self):
         for spec, indexes in (("0-3", [0, 1, 2, 3]), ("1,3,5", [1, 3, 5]), ("0-10:5", [0, 5, 10])):
             script = "echo $TROUPE_ARRAY_JOB $TROUPE_ARRAY_INDEX $TROUPE_JOB"
-            (reply,) = map(json.loads, self.cluster.run("job", "submit", "--json", "--array", spec, "--", "sh", "-c", script).stdout.splitlines())
+            (reply,) = map(
+                json.loads,
+                self.cluster.run(
+                    "job", "submit", "--json", "--array", spec, "--", "sh", "-c", script
+                ).stdout.splitlines(),
+            )
             array = reply["job"]
             self.assertEqual(reply["jobs"], [array + 1, array + len(indexes)])
             self.cluster.run("job", "wait", array)
             expected = [(number, array, index) for number, index in enumerate(indexes, array + 1)]
-            self.assertEqual([(job["job"], job["array"], job["array_index"]) for job in self.cluster.jobs(array)], expected)
-            self.assertEqual(self.cluster.logs(f"{array}_{indexes[-1]}"), f"{array} {indexes[-1]} {array + len(indexes)}\n".encode())
+            self.assertEqual(
+                [(job["job"], job["array"], job["array_index"]) for job in self.cluster.jobs(array)], expected
+            )
+            self.assertEqual(
+                self.cluster.logs(f"{array}_{indexes[-1]}"),
+                f"{array} {indexes[-1]} {array + len(indexes)}\n".encode(),
+            )
             self.assertIn("succeeded", self.cluster.text("job", "status", array))
 
     def test_the_limit_caps_the_running_jobs(self):
-        array = self.cluster.submit_script(f"echo >> started; {UNTIL_GO}", "--array", "0-4%2", "--cpus", "0.1")
+        array = self.cluster.submit_script(
+            f"echo >> started; {UNTIL_GO}", "--array", "0-4%2", "--cpus", "0.1"
+        )
         self.cluster.wait_for_lines("started", 2)
         self.let_the_scheduler_run()
         self.assertEqual(self.states(array), ["running"] * 2 + ["waiting"] * 3)
@@ -120,8 +158,27 @@ class Listings(Commands):
         self.cluster.wait_for_state(number, "running")
         (job,) = self.cluster.jobs(f"job:{number}")
         self.assertEqual(list(job), OLD_KEYS + NEW_KEYS)
-        self.assert_fields(job, name="train", command=["sleep", "1000"], status=None, node="a", nodes=["a"], user="ada@lab", queue="nlp")
-        self.assert_fields(job, cpus=1, gpus=2, held=False, restarts=0, array=None, array_index=None, time_limit=None, estimate=3600)
+        self.assert_fields(
+            job,
+            name="train",
+            command=["sleep", "1000"],
+            status=None,
+            node="a",
+            nodes=["a"],
+            user="ada@lab",
+            queue="nlp",
+        )
+        self.assert_fields(
+            job,
+            cpus=1,
+            gpus=2,
+            held=False,
+            restarts=0,
+            array=None,
+            array_index=None,
+            time_limit=None,
+            estimate=3600,
+        )
         header, row = self.cluster.text("job", "ls", number).splitlines()
         self.assertEqual(header.split(), "JOB NAME STATE NODE TIME SUBMITTED USER QUEUE GPUS NOTE".split())
         self.assertRegex(row, r"train +running +a .* ada\S* +nlp +2 ")
@@ -162,12 +219,28 @@ class Listings(Commands):
 
     def test_usage_is_counted_by_user_and_queue(self):
         for queue, gpus in (("nlp", "2"), ("vision", "0")):
-            self.cluster.run("job", "submit", "--wait", "--queue", queue, "--gpus", gpus, "--", "sleep", "0.3", TROUPE_USER="lin@lab")
-        usage = {row["queue"]: row for row in self.cluster.records("job", "usage") if row["user"] == "lin@lab"}
+            self.cluster.run(
+                "job",
+                "submit",
+                "--wait",
+                "--queue",
+                queue,
+                "--gpus",
+                gpus,
+                "--",
+                "sleep",
+                "0.3",
+                TROUPE_USER="lin@lab",
+            )
+        usage = {
+            row["queue"]: row for row in self.cluster.records("job", "usage") if row["user"] == "lin@lab"
+        }
         self.assert_fields(usage["vision"], attempts=1, gpu_hours=0)
         self.assertGreater(usage["nlp"]["cpu_hours"], 0)
         self.assertAlmostEqual(usage["nlp"]["gpu_hours"] / usage["nlp"]["cpu_hours"], 2, places=1)
-        (total,) = [row for row in self.cluster.records("job", "usage", "--by", "user") if row["user"] == "lin@lab"]
+        (total,) = [
+            row for row in self.cluster.records("job", "usage", "--by", "user") if row["user"] == "lin@lab"
+        ]
         self.assertEqual(total["attempts"], 2)
         self.assertIn("vision", self.cluster.text("job", "usage", "--by", "queue"))
 
@@ -175,7 +248,10 @@ class Listings(Commands):
         for _ in range(2):
             self.cluster.wait_for_state(self.cluster.submit("--", "sleep", "1000"), "running")
         self.assertIn("jobs 2 running", self.cluster.text("status"))
-        wait_until(lambda: "\ntroupe_jobs_running 2\n" in self.cluster.fetch("/metrics"), "the metric to count two jobs")
+        wait_until(
+            lambda: "\ntroupe_jobs_running 2\n" in self.cluster.fetch("/metrics"),
+            "the metric to count two jobs",
+        )
 
 
 if __name__ == "__main__":

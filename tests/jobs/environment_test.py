@@ -25,52 +25,96 @@ class Environment(SharedClusterCase):
         cluster = self.cluster
         script = f"echo $FROM_FILE $FROM_FLAG $BY_NAME $INHERITED > seen; {UNTIL_GO}; exit 3"
         file = self.write("job.yaml", f"command: '{script}'\nenv: {{FROM_FILE: made-up-1}}\n")
-        number = cluster.submit("--env", "FROM_FLAG=made-up-2", "--env", "BY_NAME", file, BY_NAME="made-up-3", INHERITED="made-up-4")
+        number = cluster.submit(
+            "--env",
+            "FROM_FLAG=made-up-2",
+            "--env",
+            "BY_NAME",
+            file,
+            BY_NAME="made-up-3",
+            INHERITED="made-up-4",
+        )
         self.assertEqual(cluster.wait_for_lines("seen"), ["made-up-1 made-up-2 made-up-3 made-up-4"])
-        shown = {f"process {pid}": read_process_file(pid, "cmdline").decode(errors="replace") for pid in cluster.processes_of("a")}
+        shown = {
+            f"process {pid}": read_process_file(pid, "cmdline").decode(errors="replace")
+            for pid in cluster.processes_of("a")
+        }
         cluster.go()
         cluster.run("job", "wait", number, status=3)
-        wait_until(lambda: "status 3" in cluster.text("events", "--failed", "--job", number), "the event of the failure")
+        wait_until(
+            lambda: "status 3" in cluster.text("events", "--failed", "--job", number),
+            "the event of the failure",
+        )
 
-        for command in ("job list", f"job status {number}", "list jobs", "list actors", "events", "status", "queue list"):
+        for command in (
+            "job list",
+            f"job status {number}",
+            "list jobs",
+            "list actors",
+            "events",
+            "status",
+            "queue list",
+        ):
             shown[command] = cluster.text(*command.split()) + cluster.text(*command.split(), "--json")
         shown |= {path: cluster.fetch(path) for path in ("/api/jobs", "/metrics")}
-        shown |= {"head": cluster.head.output(), "node": cluster.nodes["a"].output(), "log": cluster.text("job", "logs", number)}
+        shown |= {
+            "head": cluster.head.output(),
+            "node": cluster.nodes["a"].output(),
+            "log": cluster.text("job", "logs", number),
+        }
         shown["event file"] = (cluster.directory / "home" / "head" / "events.jsonl").read_text()
         self.assertEqual([where for where, text in shown.items() if "made-up" in text], [])
 
     def test_a_nested_job_gets_its_own_variables(self):
-        self.write("inner.sh", "echo $OMP_NUM_THREADS ${RANK-none} ${TROUPE_ARRAY_INDEX-none} $TROUPE_USER $KEPT > seen")
+        self.write(
+            "inner.sh",
+            "echo $OMP_NUM_THREADS ${RANK-none} ${TROUPE_ARRAY_INDEX-none} $TROUPE_USER $KEPT > seen",
+        )
         inner = ("troupe", "job", "submit", "--wait", "--cpus", "6", "--", "sh", "inner.sh")
-        outer = self.cluster.submit("--launch", "gpu", "--array", "4-4", "--", *inner, TROUPE_USER="ada@lab", KEPT="kept")
+        outer = self.cluster.submit(
+            "--launch", "gpu", "--array", "4-4", "--", *inner, TROUPE_USER="ada@lab", KEPT="kept"
+        )
         self.cluster.run("job", "wait", outer)
         self.assertEqual(self.cluster.lines("seen"), ["6 none none ada@lab kept"])
 
     def test_the_node_decides_which_gpus_are_visible(self):
-        file = self.write("job.yaml", f"command: 'echo $CUDA_VISIBLE_DEVICES >> seen; {UNTIL_GO}'\ngpus: 1\nenv: {{CUDA_VISIBLE_DEVICES: 0}}\n")
+        file = self.write(
+            "job.yaml",
+            f"command: 'echo $CUDA_VISIBLE_DEVICES >> seen; {UNTIL_GO}'\ngpus: 1\nenv: {{CUDA_VISIBLE_DEVICES: 0}}\n",
+        )
         for _ in range(2):
             self.cluster.submit(file)
         self.assertCountEqual(self.cluster.wait_for_lines("seen", 2), ["0", "1"])
-        self.assertEqual(self.output("--", "printenv", "CUDA_VISIBLE_DEVICES", CUDA_VISIBLE_DEVICES="0"), b"\n")
+        self.assertEqual(
+            self.output("--", "printenv", "CUDA_VISIBLE_DEVICES", CUDA_VISIBLE_DEVICES="0"), b"\n"
+        )
 
     def test_a_job_file_can_source_a_script(self):
         self.write("activate", "export INSIDE=yes\n")
-        self.assertEqual(self.output(self.write("job.yaml", "command: |\n  source ./activate\n  echo $INSIDE\n")), b"yes\n")
+        self.assertEqual(
+            self.output(self.write("job.yaml", "command: |\n  source ./activate\n  echo $INSIDE\n")), b"yes\n"
+        )
 
     def test_the_extension_of_a_job_file_can_have_any_case(self):
         for name in ("job.YAML", "job.Yml"):
-            self.assertEqual(self.output(self.write(name, "command: echo $WORD\nenv: {WORD: read}\n")), b"read\n")
+            self.assertEqual(
+                self.output(self.write(name, "command: echo $WORD\nenv: {WORD: read}\n")), b"read\n"
+            )
 
     def test_numbers_without_units_are_refused(self):
         for key, number in (("estimate", "30"), ("time_limit", "30"), ("memory", "16")):
             file = self.write("job.yaml", f"command: 'true'\n{key}: {number}\n")
             self.assertRegex(self.cluster.text("job", "submit", file, status=1), f"{key}: .*unit.* {number}")
             option = "--" + key.replace("_", "-")
-            self.assertRegex(self.cluster.text("job", "submit", option, number, "--", "true", status=2), f"unit.* {number}")
+            self.assertRegex(
+                self.cluster.text("job", "submit", option, number, "--", "true", status=2), f"unit.* {number}"
+            )
 
     def test_a_job_gets_a_usable_temporary_directory(self):
         def directory_for(given):
-            output = self.output("--env", f"TMPDIR={given}", "--", "sh", "-c", 'cd "$TMPDIR" && touch file && echo "$TMPDIR"')
+            output = self.output(
+                "--env", f"TMPDIR={given}", "--", "sh", "-c", 'cd "$TMPDIR" && touch file && echo "$TMPDIR"'
+            )
             return output.splitlines()[-1].decode()
 
         new = str(self.cluster.work / "not" / "yet")
@@ -81,7 +125,9 @@ class Environment(SharedClusterCase):
 
     def test_a_job_has_the_submitters_umask(self):
         self.addCleanup(os.umask, os.umask(0o027))
-        self.assertEqual(self.output("--output", "private", "--", "sh", "-c", "umask; env | grep SUBMITTE; :"), b"0027\n")
+        self.assertEqual(
+            self.output("--output", "private", "--", "sh", "-c", "umask; env | grep SUBMITTE; :"), b"0027\n"
+        )
         self.assertEqual((self.cluster.work / "private").stat().st_mode & 0o777, 0o640)
 
     def test_a_job_has_at_least_the_submitters_limits(self):
@@ -94,7 +140,9 @@ class Environment(SharedClusterCase):
             self.assertEqual(int(self.output("--", "sh", "-c", "ulimit -s")), expected // 1024)
 
     def test_the_log_notes_that_a_script_has_changed_since_its_submission(self):
-        numbers = [self.cluster.submit("--hold", self.write("edited.sh", f"echo {rate}\n")) for rate in (1, 2)]
+        numbers = [
+            self.cluster.submit("--hold", self.write("edited.sh", f"echo {rate}\n")) for rate in (1, 2)
+        ]
         self.cluster.run("job", "release", *numbers)
         self.cluster.run("job", "wait", *numbers)
         self.assertIn(b"edited.sh has changed", self.cluster.logs(numbers[0]))
@@ -109,11 +157,16 @@ class Environment(SharedClusterCase):
     def test_a_script_is_found_beside_another_working_directory(self):
         (self.cluster.work / "run").mkdir()
         self.assertRegex(self.output("--chdir", "run", self.write("where.sh", "pwd\n")), b"/run\n$")
-        self.assertIn("not be uploaded", self.cluster.text("job", "submit", "--chdir", "run", "--upload-workdir", "where.sh", status=1))
+        self.assertIn(
+            "not be uploaded",
+            self.cluster.text("job", "submit", "--chdir", "run", "--upload-workdir", "where.sh", status=1),
+        )
 
     def test_submit_warns_when_it_may_run_another_program_than_intended(self):
         self.assertIn("typo.sh was not found", self.cluster.text("job", "submit", "--hold", "typo.sh"))
-        self.assertIn("write ./test", self.cluster.text("job", "submit", "--hold", self.write("test", "echo mine\n")))
+        self.assertIn(
+            "write ./test", self.cluster.text("job", "submit", "--hold", self.write("test", "echo mine\n"))
+        )
 
     def test_a_job_file_has_keys_for_all_options(self):
         first = self.cluster.submit("--", "true")
@@ -128,10 +181,17 @@ class Environment(SharedClusterCase):
         self.assertIn("tpu", self.cluster.job(number)["note"])
 
     def test_a_script_that_needs_slurm_but_has_no_directive_gets_a_warning(self):
-        self.assertIn("#SBATCH --ntasks=1", self.cluster.text("job", "submit", self.write("array.sh", "echo $SLURM_ARRAY_TASK_ID\n")))
+        self.assertIn(
+            "#SBATCH --ntasks=1",
+            self.cluster.text("job", "submit", self.write("array.sh", "echo $SLURM_ARRAY_TASK_ID\n")),
+        )
 
     def test_a_shell_script_saved_on_windows_is_refused(self):
-        cases = ((b"#!/bin/bash\r\nset -e\r\n", "CRLF"), (b"echo > out\r\n", "CRLF"), (b"\xef\xbb\xbf#!/usr/bin/env sh\n", "byte order mark"))
+        cases = (
+            (b"#!/bin/bash\r\nset -e\r\n", "CRLF"),
+            (b"echo > out\r\n", "CRLF"),
+            (b"\xef\xbb\xbf#!/usr/bin/env sh\n", "byte order mark"),
+        )
         for content, cause in cases:
             (self.cluster.work / "script").write_bytes(content)
             self.assertIn(cause, self.cluster.text("job", "submit", "./script", status=1))
@@ -143,7 +203,10 @@ class Environment(SharedClusterCase):
 
     def test_arguments_and_variables_need_not_be_utf8(self):
         latin1 = b"r\xe9sultat.txt"
-        self.assertEqual(self.output("--env", b"NAME=" + latin1, "--", "sh", "-c", 'echo "$0" "$NAME"', latin1), latin1 + b" " + latin1 + b"\n")
+        self.assertEqual(
+            self.output("--env", b"NAME=" + latin1, "--", "sh", "-c", 'echo "$0" "$NAME"', latin1),
+            latin1 + b" " + latin1 + b"\n",
+        )
         self.assertEqual(self.cluster.jobs()[-1]["state"], "succeeded")
 
     def test_an_upload_names_links_that_leave_the_directory(self):
@@ -155,14 +218,18 @@ class Environment(SharedClusterCase):
         self.assertNotIn("warning", self.cluster.text(*submit))
         (code / "data").symlink_to("../data")
         (code / "inner/models").symlink_to(self.cluster.work)
-        self.assertRegex(self.cluster.text(*submit), "2 symbolic links pointing outside .* such as (data|inner/models)")
+        self.assertRegex(
+            self.cluster.text(*submit), "2 symbolic links pointing outside .* such as (data|inner/models)"
+        )
 
     def test_an_upload_does_not_need_the_submitters_temporary_directory(self):
         (self.cluster.work / "code").mkdir()
         self.write("code/file", "hello\n")
         temporary = self.cluster.work / "login-tmp"
         temporary.mkdir()
-        number = self.cluster.submit("--hold", "--upload-workdir", "--workdir", "code", "--", "cat", "file", TMPDIR=str(temporary))
+        number = self.cluster.submit(
+            "--hold", "--upload-workdir", "--workdir", "code", "--", "cat", "file", TMPDIR=str(temporary)
+        )
         shutil.rmtree(temporary)
         self.cluster.run("job", "release", number)
         self.cluster.run("job", "wait", number)
@@ -199,7 +266,19 @@ class ServiceUser(JobsCase):
         code = user["cwd"] / "code"
         code.mkdir()
         (code / "file").write_text("hello\n")
-        submit = cluster.start("troupe", "job", "submit", "--wait", "--upload-workdir", "--workdir", "code", "--", "cat", "file", **user)
+        submit = cluster.start(
+            "troupe",
+            "job",
+            "submit",
+            "--wait",
+            "--upload-workdir",
+            "--workdir",
+            "code",
+            "--",
+            "cat",
+            "file",
+            **user,
+        )
         self.assertEqual(submit.wait(TIMEOUT_SECONDS), 0, submit.output())
         self.assertIn("hello\n", submit.output())
 

@@ -27,7 +27,9 @@ class Terminal:
         self.settings = termios.tcgetattr(self.slave)
         self.screen = b""
         streams = dict.fromkeys(("stdin", "stdout", "stderr"), self.slave)
-        self.process = test.cluster.start("troupe", *arguments, SHELL="/bin/sh", TERM="vt100", start_new_session=True, **streams)
+        self.process = test.cluster.start(
+            "troupe", *arguments, SHELL="/bin/sh", TERM="vt100", start_new_session=True, **streams
+        )
 
     def expect(self, pattern):
         def appears():
@@ -43,7 +45,9 @@ class Terminal:
 
 class Exec(SharedClusterCase):
     def start_job(self):
-        number = self.cluster.submit_script(f"echo > started; {UNTIL_GO}", "--gpus", "1", "--env", "LR=0.1", SHELL="/bin/sh")
+        number = self.cluster.submit_script(
+            f"echo > started; {UNTIL_GO}", "--gpus", "1", "--env", "LR=0.1", SHELL="/bin/sh"
+        )
         self.cluster.wait_for_lines("started")
         self.cluster.wait_for_state(number, "running")
         return number
@@ -61,12 +65,19 @@ class Exec(SharedClusterCase):
 
     def test_pipes_carry_megabytes_of_any_bytes(self):
         data = bytes(range(256)) * 12_000
-        self.assertTrue(self.cluster.run("job", "exec", self.start_job(), "--", "cat", stdin=data).stdout == data)
+        self.assertTrue(
+            self.cluster.run("job", "exec", self.start_job(), "--", "cat", stdin=data).stdout == data
+        )
 
     def test_errors_name_their_cause(self):
-        self.assertIn("no-such-program", self.cluster.text("job", "exec", self.start_job(), "--", "no-such-program", status=127))
+        self.assertIn(
+            "no-such-program",
+            self.cluster.text("job", "exec", self.start_job(), "--", "no-such-program", status=127),
+        )
         held = self.cluster.submit("--hold", "--", "true")
-        self.assertRegex(self.cluster.text("job", "exec", held, "--", "true", status=1), "waiting|not running")
+        self.assertRegex(
+            self.cluster.text("job", "exec", held, "--", "true", status=1), "waiting|not running"
+        )
 
     def test_a_command_ends_with_its_client_or_its_job(self):
         number = self.start_job()
@@ -111,7 +122,9 @@ class Exec(SharedClusterCase):
         self.assertEqual(terminal.process.wait(TIMEOUT_SECONDS), 0)
 
     def test_a_shell_reads_a_script_from_a_pipe(self):
-        self.assertEqual(self.cluster.run("job", "exec", self.start_job(), stdin=b"echo $LR\n").stdout, b"0.1\n")
+        self.assertEqual(
+            self.cluster.run("job", "exec", self.start_job(), stdin=b"echo $LR\n").stdout, b"0.1\n"
+        )
 
     def test_without_a_command_exec_starts_a_shell(self):
         terminal = Terminal(self, "job", "exec", self.start_job())
@@ -132,12 +145,16 @@ class Exec(SharedClusterCase):
         self.wait_until_idle()
 
     def test_an_allocation_can_run_one_command(self):
-        done = self.cluster.run("job", "shell", "--cpus", "3", "--", "sh", "-c", "echo $OMP_NUM_THREADS; cat", stdin=b"input\n")
+        done = self.cluster.run(
+            "job", "shell", "--cpus", "3", "--", "sh", "-c", "echo $OMP_NUM_THREADS; cat", stdin=b"input\n"
+        )
         self.assertEqual(done.stdout, b"3\ninput\n")
         self.wait_until_idle()
 
     def test_an_allocation_ends_when_its_client_is_killed(self):
-        client = self.cluster.start("troupe", "job", "shell", "--", "sh", "-c", f"{WRITE_PID}; exec sleep 1000")
+        client = self.cluster.start(
+            "troupe", "job", "shell", "--", "sh", "-c", f"{WRITE_PID}; exec sleep 1000"
+        )
         pid = self.cluster.wait_for_pid()
         client.kill()
         self.wait_until_idle()

@@ -43,7 +43,9 @@ class Forward(JobsCase):
 
     def forward(self):
         self.client = self.cluster.start("troupe", "job", "forward", self.job, self.port)
-        self.local = int(wait_for_output(self.client, r"forwarding http://127\.0\.0\.1:(\d+) .* on node a")[1])
+        self.local = int(
+            wait_for_output(self.client, r"forwarding http://127\.0\.0\.1:(\d+) .* on node a")[1]
+        )
 
     def connect(self):
         connection = self.enterContext(socket.create_connection(("127.0.0.1", self.local), TIMEOUT_SECONDS))
@@ -64,8 +66,13 @@ class Forward(JobsCase):
         idle = self.connect()
         streams = [(self.connect(), random.Random(seed).randbytes(3_000_000)) for seed in range(4)]
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
-            results = [(pool.submit(send, connection, data), pool.submit(receive, connection))[1] for connection, data in streams]
-            self.assertTrue([result.result() for result in results] == [data + b"goodbye" for _, data in streams])
+            results = [
+                (pool.submit(send, connection, data), pool.submit(receive, connection))[1]
+                for connection, data in streams
+            ]
+            self.assertTrue(
+                [result.result() for result in results] == [data + b"goodbye" for _, data in streams]
+            )
         idle.sendall(b"ping")
         self.assertEqual(idle.recv(4), b"ping")
         self.cluster.run("job", "stop", self.job)
@@ -85,11 +92,20 @@ class Forward(JobsCase):
     def test_errors_name_their_cause(self):
         held = self.cluster.submit("--hold", "--", "true")
         self.assertIn("must be running", self.cluster.text("job", "forward", held, self.port, status=1))
-        self.assertIn("--rank must be less than 1", self.cluster.text("job", "forward", self.job, self.port, "--rank", "1", status=1))
-        self.assertIn("must differ", self.cluster.text("job", "forward", self.job, self.port, "--local-port", self.port, status=1))
+        self.assertIn(
+            "--rank must be less than 1",
+            self.cluster.text("job", "forward", self.job, self.port, "--rank", "1", status=1),
+        )
+        self.assertIn(
+            "must differ",
+            self.cluster.text("job", "forward", self.job, self.port, "--local-port", self.port, status=1),
+        )
         self.cluster.run("job", "forward", self.job, "0", status=2)
         token = self.cluster.text("user", "add", "bob", "--account", "61402").splitlines()[0]
-        self.assertIn("permission denied", self.cluster.text("job", "forward", self.job, self.port, status=1, TROUPE_TOKEN=token))
+        self.assertIn(
+            "permission denied",
+            self.cluster.text("job", "forward", self.job, self.port, status=1, TROUPE_TOKEN=token),
+        )
 
 
 if __name__ == "__main__":

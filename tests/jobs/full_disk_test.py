@@ -17,7 +17,9 @@ class FullDisk(JobsCase):
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=4m", "tmpfs", disk], check=True)
         self.addCleanup(subprocess.run, ["umount", "--lazy", disk], check=True)
         cluster.start_node("a", "--cpus", "1", "--state", disk / "state")
-        number = cluster.submit_script(f"echo first; {WRITE_PID}; {UNTIL_GO}; seq 40000; echo 'ValueError: the reason' >&2; seq 50000; exit 1")
+        number = cluster.submit_script(
+            f"echo first; {WRITE_PID}; {UNTIL_GO}; seq 40000; echo 'ValueError: the reason' >&2; seq 50000; exit 1"
+        )
         cluster.wait_for_pid()
         with contextlib.suppress(OSError):
             (disk / "filler").write_bytes(bytes(4 << 20))

@@ -56,7 +56,9 @@ class Heads(JobsCase):
         finished = cluster.submit_script("echo early; exit 3")
         cluster.run("job", "wait", finished, status=3)
         record = cluster.job(finished)
-        running = cluster.submit_script(f"{WRITE_PID}; echo before; {UNTIL_GO}; echo after", WHO="one", FIRST_KEY="key")
+        running = cluster.submit_script(
+            f"{WRITE_PID}; echo before; {UNTIL_GO}; echo after", WHO="one", FIRST_KEY="key"
+        )
         cluster.wait_for_pid()
         queued = cluster.submit_script(PRINT_ENVIRONMENT, WHO="two")
         held = cluster.submit("--hold", "--", "true")
@@ -64,12 +66,17 @@ class Heads(JobsCase):
         stop_head(cluster)
         cluster.start_head()
         self.assertEqual(cluster.job(finished), record)
-        self.assertEqual([job["state"] for job in cluster.jobs(running, queued, held)], ["running", "waiting", "waiting"])
+        self.assertEqual(
+            [job["state"] for job in cluster.jobs(running, queued, held)], ["running", "waiting", "waiting"]
+        )
         cluster.go()
         cluster.run("job", "wait", running, queued)
         self.assert_fields(cluster.job(running), attempts=1, restarts=0)
         self.assertEqual(len(cluster.lines("pids")), 1)
-        self.assertEqual([cluster.logs(job) for job in (finished, running, queued)], [b"early\n", b"before\nafter\n", b"two unset\n"])
+        self.assertEqual(
+            [cluster.logs(job) for job in (finished, running, queued)],
+            [b"early\n", b"before\nafter\n", b"two unset\n"],
+        )
         self.assert_fields(cluster.job(held), state="waiting", held=True)
         self.assertGreater(cluster.submit("--", "true"), held)
 

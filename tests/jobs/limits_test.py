@@ -25,7 +25,13 @@ while not os.path.exists("go"):
 class Limits(SharedClusterCase):
     def test_memory_that_forked_processes_share_counts_once(self):
         sharing = self.cluster.submit("--memory", "250MiB", "--", sys.executable, "-c", FORKS, "read")
-        wait_until(lambda: len(list(self.cluster.work.glob("forked.*"))) == 5 or self.cluster.causes(sharing) == ["out_of_memory"], "forks")
+        wait_until(
+            lambda: (
+                len(list(self.cluster.work.glob("forked.*"))) == 5
+                or self.cluster.causes(sharing) == ["out_of_memory"]
+            ),
+            "forks",
+        )
         writing = self.cluster.submit("--memory", "250MiB", "--", sys.executable, "-c", FORKS, "write")
         self.assertIn("out of memory", self.cluster.wait_for_state(writing, "failed")["note"])
         self.cluster.go()
@@ -34,7 +40,9 @@ class Limits(SharedClusterCase):
     def test_a_range_of_an_array_can_be_stopped(self):
         array = self.cluster.submit("--hold", "--array", "1-4", "--", "true")
         self.cluster.run("job", "stop", f"{array}_[2-3]")
-        self.assertEqual([job["state"] for job in self.cluster.jobs(array)], ["waiting", "stopped", "stopped", "waiting"])
+        self.assertEqual(
+            [job["state"] for job in self.cluster.jobs(array)], ["waiting", "stopped", "stopped", "waiting"]
+        )
 
     def test_a_time_limit_fails_the_job_without_a_retry(self):
         number = self.cluster.submit("--time-limit", "500ms", "--retries", "3", "--", "sleep", "1000")
@@ -43,9 +51,13 @@ class Limits(SharedClusterCase):
         self.assertEqual((job["attempts"], self.cluster.causes(number)), (1, ["time_limit"]))
 
     def test_a_job_that_exits_cleanly_at_its_time_limit_has_saved_but_failed(self):
-        number = self.cluster.submit_script("trap 'sleep 0.2; echo saved; exit 0' TERM; sleep 1000 & wait", "--time-limit", "2s")
+        number = self.cluster.submit_script(
+            "trap 'sleep 0.2; echo saved; exit 0' TERM; sleep 1000 & wait", "--time-limit", "2s"
+        )
         self.assertNotEqual(self.cluster.run("job", "wait", number, status=None).returncode, 0)
-        self.assertEqual((self.cluster.job(number)["state"], self.cluster.logs(number)), ("failed", b"saved\n"))
+        self.assertEqual(
+            (self.cluster.job(number)["state"], self.cluster.logs(number)), ("failed", b"saved\n")
+        )
 
     def test_queues_have_a_default_and_a_maximum(self):
         self.cluster.set_queues("{short: {default_time_limit: 1s, max_time_limit: 1h, queues: {inner: {}}}}")
@@ -55,8 +67,12 @@ class Limits(SharedClusterCase):
         default = self.cluster.submit("--queue", "inner", "--", "sleep", "1000")
         explicit = self.cluster.submit("--queue", "inner", "--time-limit", "30min", "--", "true")
         unlimited = self.cluster.submit("--", "true")
-        self.assertEqual([job["time_limit"] for job in self.cluster.jobs(default, explicit, unlimited)], [1, 1800, None])
-        refusal = self.cluster.text("job", "submit", "--queue", "inner", "--time-limit", "2h", "--", "true", status=1)
+        self.assertEqual(
+            [job["time_limit"] for job in self.cluster.jobs(default, explicit, unlimited)], [1, 1800, None]
+        )
+        refusal = self.cluster.text(
+            "job", "submit", "--queue", "inner", "--time-limit", "2h", "--", "true", status=1
+        )
         self.assertRegex(refusal, "2h.*1h|1h.*2h")
         self.cluster.wait_for_state(default, "failed")
         self.assertEqual(self.cluster.causes(default), ["time_limit"])
@@ -65,7 +81,12 @@ class Limits(SharedClusterCase):
         self.addCleanup(self.cluster.set_queues, "{}")
         for zero in ("0", "0.0"):
             self.cluster.set_queues(f"{{teaching: {{limit: {{gpus: {zero}}}}}}}")
-            self.assertIn("teaching", self.cluster.text("job", "submit", "--queue", "teaching", "--gpus", "1", "--", "true", status=1))
+            self.assertIn(
+                "teaching",
+                self.cluster.text(
+                    "job", "submit", "--queue", "teaching", "--gpus", "1", "--", "true", status=1
+                ),
+            )
             self.cluster.run("job", "submit", "--wait", "--queue", "teaching", "--", "true")
 
     def test_a_backfilled_job_that_overruns_gives_way_when_that_helps(self):
@@ -83,7 +104,9 @@ class Limits(SharedClusterCase):
 
     def test_retries_back_off(self):
         number = self.cluster.submit("--retries", "1000", "--", "false")
-        job = self.cluster.wait_for_job(number, lambda job: job["state"] == "waiting" and len(job["history"]) >= 2)
+        job = self.cluster.wait_for_job(
+            number, lambda job: job["state"] == "waiting" and len(job["history"]) >= 2
+        )
         first, second = job["history"][:2]
         self.assertGreater(second["started"], first["ended"])  # These are whole seconds.
         self.assertTrue(job["note"])
@@ -100,14 +123,26 @@ class Limits(SharedClusterCase):
         self.assertEqual(set(self.cluster.lines("saved")), {"orphan", "session", "group"})
 
     def test_a_job_that_ignores_sigterm_is_killed(self):
-        number = self.cluster.submit_script(f"trap '' TERM; {WRITE_PID}; exec sleep 1000", "--grace-period", "200ms")
+        number = self.cluster.submit_script(
+            f"trap '' TERM; {WRITE_PID}; exec sleep 1000", "--grace-period", "200ms"
+        )
         pid = self.cluster.wait_for_pid()
         self.cluster.run("job", "stop", number)
         self.assertFalse(is_running(pid))
         self.assertEqual(self.cluster.causes(number), ["stopped"])
 
     def test_a_finished_job_leaves_no_process_behind(self):
-        self.cluster.run("job", "submit", "--wait", "--grace-period", "1s", "--", "sh", "-c", "setsid sleep 1000 & echo $! >> pids")
+        self.cluster.run(
+            "job",
+            "submit",
+            "--wait",
+            "--grace-period",
+            "1s",
+            "--",
+            "sh",
+            "-c",
+            "setsid sleep 1000 & echo $! >> pids",
+        )
         self.assertFalse(is_running(self.cluster.wait_for_pid()))
 
 
@@ -117,7 +152,9 @@ class Retention(JobsCase):
         cluster.start_node("a", "--cpus", "4", "--keep-job-logs", "100")
         array = cluster.submit("--array", "1-120", "--", "echo", "output")
         self.assertIn(b"omits at least 20 finished jobs", cluster.run("job", "wait", array).stderr)
-        wait_until(lambda: [job["state"] for job in cluster.jobs()] == ["succeeded"] * 100, "100 finished jobs")
+        wait_until(
+            lambda: [job["state"] for job in cluster.jobs()] == ["succeeded"] * 100, "100 finished jobs"
+        )
         (tasks,) = cluster.directory.glob("home/tasks/*/a")
         wait_until(lambda: sum(path.is_dir() for path in tasks.iterdir()) == 100, "100 logs")
 
@@ -127,7 +164,11 @@ class Lifetime(JobsCase):
         cluster = self.new_cluster()
         cluster.start_node("brief", "--cpus", "4", "--lifetime", "30min")
         too_long = [cluster.submit(option, "5h", "--", "true") for option in ("--estimate", "--time-limit")]
-        for options in (("--estimate", "1min", "--time-limit", "5h"), ("--estimate", "5h", "--preemptible"), ()):
+        for options in (
+            ("--estimate", "1min", "--time-limit", "5h"),
+            ("--estimate", "5h", "--preemptible"),
+            (),
+        ):
             cluster.run("job", "submit", "--wait", *options, "--", "true")
         for job in cluster.jobs(*too_long):
             self.assertEqual(job["state"], "waiting")

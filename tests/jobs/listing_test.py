@@ -22,14 +22,28 @@ class Listing(JobsCase):
     def test_an_array_is_one_row_unless_its_jobs_are_requested(self):
         cluster = self.new_cluster()
         cluster.start_node("a", "--cpus", "1")
-        array = cluster.submit_script(f"[ $TROUPE_ARRAY_INDEX != 2 ] || exit 3; [ $TROUPE_ARRAY_INDEX = 1 ] || {UNTIL_GO}", "--name", "m", "--array", "1-5")
+        array = cluster.submit_script(
+            f"[ $TROUPE_ARRAY_INDEX != 2 ] || exit 3; [ $TROUPE_ARRAY_INDEX = 1 ] || {UNTIL_GO}",
+            "--name",
+            "m",
+            "--array",
+            "1-5",
+        )
         cluster.wait_for_state(array + 3, "running")
         (row,) = rows_of(cluster)
-        self.assertRegex(row, rf"^{array} +m\[\*\] +running .* 5 jobs: 2 waiting, 1 running, 1 succeeded, 1 failed; {array}_4: .*cpu 1")
-        self.assertRegex(rows_of(cluster, "--state", "failed")[0], rf"failed .* 1 job: 1 failed; {array}_2: .*3")
+        self.assertRegex(
+            row,
+            rf"^{array} +m\[\*\] +running .* 5 jobs: 2 waiting, 1 running, 1 succeeded, 1 failed; {array}_4: .*cpu 1",
+        )
+        self.assertRegex(
+            rows_of(cluster, "--state", "failed")[0], rf"failed .* 1 job: 1 failed; {array}_2: .*3"
+        )
         self.assertEqual(rows_of(cluster, "--until", "1d"), [])
         for options in (["--array"], [array]):
-            self.assertEqual([row.split()[1] for row in rows_of(cluster, *options)], [f"m[{index}]" for index in range(1, 6)])
+            self.assertEqual(
+                [row.split()[1] for row in rows_of(cluster, *options)],
+                [f"m[{index}]" for index in range(1, 6)],
+            )
         self.assertEqual([job["array_index"] for job in cluster.jobs()], [1, 2, 3, 4, 5])
         cluster.go()
         cluster.run("job", "wait", array, status=None)

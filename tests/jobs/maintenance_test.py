@@ -52,7 +52,11 @@ class Maintenance(JobsCase):
         number = cluster.submit("--", "true")
         self.assertIn("drain", cluster.text("job", "status", number))
         token = (cluster.directory / "home/token").read_text().strip()
-        other_home = {"TROUPE_HOME": str(cluster.directory / "other"), "TROUPE_HEAD": cluster.head.address, "TROUPE_TOKEN": token}
+        other_home = {
+            "TROUPE_HOME": str(cluster.directory / "other"),
+            "TROUPE_HEAD": cluster.head.address,
+            "TROUPE_TOKEN": token,
+        }
         for variables in ({}, other_home):
             self.assertRegex(start_unnamed(**variables)[1], r"^node-\d+$")
         self.assertNotEqual(cluster.wait_for_state(number, "succeeded")["node"], name)
@@ -66,7 +70,10 @@ class Maintenance(JobsCase):
         stop_head(cluster)
         cluster.start_head()
         cluster.start_node("a", "--cpus", "1")
-        self.assertEqual([(node["name"], node["reason"], node["schedulable"]) for node in nodes(cluster)], [("a", "draining: new fan", False)])
+        self.assertEqual(
+            [(node["name"], node["reason"], node["schedulable"]) for node in nodes(cluster)],
+            [("a", "draining: new fan", False)],
+        )
         number = cluster.submit("--", "true")
         self.assertIn("node a is drained", cluster.job(number)["note"])
         cluster.run("drain", "a", "--undo")
@@ -110,7 +117,9 @@ class Maintenance(JobsCase):
         shutil.rmtree(state)
         (cluster.directory / "backup").rename(state)
         cluster.start_head()
-        wait_until(lambda: f"node a runs job {newer}, of which the head has no record" in cluster.text("status"))
+        wait_until(
+            lambda: f"node a runs job {newer}, of which the head has no record" in cluster.text("status")
+        )
         self.assertIn((newer, "unknown"), [(job["job"], job["name"]) for job in cluster.jobs("--active")])
         later = cluster.submit("--", "true")
         self.assertGreater(later, newer)
@@ -133,7 +142,10 @@ class Maintenance(JobsCase):
         cluster.wait_for_state(number, "failed")
         cluster.signal_agent("a", signal.SIGKILL)
         wait_until(lambda: len(server.events) == 2)
-        self.assertEqual([(event["kind"], event["job"], event["node"], event["failed"]) for event in server.events], [("job", number, "a", True), ("node", 0, "a", True)])
+        self.assertEqual(
+            [(event["kind"], event["job"], event["node"], event["failed"]) for event in server.events],
+            [("job", number, "a", True), ("node", 0, "a", True)],
+        )
         self.assertTrue(prints(cluster.head, "HTTP status 503"))
         self.assertNotIn("secret", cluster.head.output())
 

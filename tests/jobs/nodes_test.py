@@ -19,7 +19,10 @@ class Nodes(AttachedCase):
             file = Path(directory, "queues.yaml")
             file.write_text("queues: {little: {limit: {cpus: 0.5}}}\n")
             troupe("queue", "set", str(file))
-            self.assertIn("exceeds the limit of queue", troupe("job", "submit", "--node", "mine", "--queue", "little", "--", "true", status=1).output)
+            self.assertIn(
+                "exceeds the limit of queue",
+                troupe("job", "submit", "--node", "mine", "--queue", "little", "--", "true", status=1).output,
+            )
         low = submit("--node", "mine", "--preemptible", "--", "sleep", "1000")
         wait_until(lambda: job(low)["state"] == "running")
         behind = submit("--node", "mine", "--", "true")
@@ -41,7 +44,9 @@ class Nodes(AttachedCase):
         nodes = [self.start_node("--name", name, "--label", "zone=a") for name in ("first", "second")]
         troupe("drain", "first")
         with tempfile.TemporaryDirectory() as directory:
-            script = "if [ -e began ]; then printf '1%%\\rtwo\\n'; else touch began; echo one; exec sleep 1000; fi"
+            script = (
+                "if [ -e began ]; then printf '1%%\\rtwo\\n'; else touch began; echo one; exec sleep 1000; fi"
+            )
             number = submit("--label", "zone=a", "--workdir", directory, "--", "sh", "-c", script)
             wait_until(lambda: "one" in troupe("job", "logs", number).output)
             troupe("drain", "first", "--undo")

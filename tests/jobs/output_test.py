@@ -25,17 +25,25 @@ class Output(SharedClusterCase):
 
     def assert_same_bytes(self, actual, expected):
         """Unlike assertEqual, this does not compute a diff of large values."""
-        self.assertTrue(actual == expected, f"expected {len(expected)} bytes, got {len(actual)}: {actual[:80]} ... {actual[-80:]}")
+        self.assertTrue(
+            actual == expected,
+            f"expected {len(expected)} bytes, got {len(actual)}: {actual[:80]} ... {actual[-80:]}",
+        )
 
     def test_wait_prints_everything_unprefixed_on_the_right_stream(self):
-        done = self.cluster.run("job", "submit", "--wait", "--", "sh", "-c", "seq 5000; echo a warning >&2; exit 4", status=4)
+        done = self.cluster.run(
+            "job", "submit", "--wait", "--", "sh", "-c", "seq 5000; echo a warning >&2; exit 4", status=4
+        )
         self.assert_same_bytes(done.stdout, numbers(1, 5000))
         self.assertIn(b"a warning", done.stderr.splitlines())
         self.assertIn(b"status 4", done.stderr.splitlines()[-1])
 
     def test_bytes_are_unchanged(self):
         (self.cluster.work / "input").write_bytes(BINARY)
-        self.assert_same_bytes(self.cluster.run("job", "submit", "--wait", "--output", "copy", "--", "cat", "input").stdout, BINARY)
+        self.assert_same_bytes(
+            self.cluster.run("job", "submit", "--wait", "--output", "copy", "--", "cat", "input").stdout,
+            BINARY,
+        )
         self.assert_same_bytes((self.cluster.work / "copy").read_bytes(), BINARY)
         self.assert_same_bytes(self.cluster.logs(self.cluster.jobs()[-1]["job"], "--all"), BINARY)
 
@@ -71,7 +79,10 @@ class Output(SharedClusterCase):
         wait_until((self.cluster.work / "written").exists, "the command to write its output")
         received = len(client.communicate(timeout=TIMEOUT_SECONDS)[0])
         self.assertEqual(client.returncode, 1)
-        self.assertIn(f"{80_000_000 - received} bytes of its output could not be printed", client.output().replace(",", ""))
+        self.assertIn(
+            f"{80_000_000 - received} bytes of its output could not be printed",
+            client.output().replace(",", ""),
+        )
 
     def test_a_background_writer_may_finish(self):
         self.finished("(sleep 0.3; echo compressed > result) &")
@@ -93,7 +104,9 @@ class Output(SharedClusterCase):
 
     def test_the_first_attempt_truncates_and_a_retry_appends(self):
         (self.cluster.work / "out").write_text("an earlier job\n")
-        number = self.finished("echo attempt $TROUPE_ATTEMPT; [ $TROUPE_ATTEMPT = 2 ]", "--output", "out", "--retries", "1")
+        number = self.finished(
+            "echo attempt $TROUPE_ATTEMPT; [ $TROUPE_ATTEMPT = 2 ]", "--output", "out", "--retries", "1"
+        )
         self.assertEqual(self.cluster.lines("out"), ["attempt 1", "attempt 2"])
         self.assertEqual(self.cluster.logs(number), b"attempt 1\nattempt 2\n")
         self.assertEqual(self.cluster.logs(number, "--attempt", "1"), b"attempt 1\n")
@@ -107,14 +120,18 @@ class Output(SharedClusterCase):
         self.assertIn("has had 1 attempt, got 2", follower.output())
 
     def test_an_array_needs_a_file_for_each_job(self):
-        done = self.cluster.run("job", "submit", "--array", "0-1", "--output", "shared", "--", "true", status=None)
+        done = self.cluster.run(
+            "job", "submit", "--array", "0-1", "--output", "shared", "--", "true", status=None
+        )
         self.assertNotEqual(done.returncode, 0)
         self.assertIn(b"%a", done.stderr)
         array = self.finished("echo $TROUPE_ARRAY_INDEX", "--array", "3,5", "--output", "%A_%a")
         self.assertEqual((self.cluster.lines(f"{array}_3"), self.cluster.lines(f"{array}_5")), (["3"], ["5"]))
 
     def test_file_name_patterns_of_slurm(self):
-        array = self.finished("echo done", "--name", "/50%j", "--array", "7", "--output", "%x-%N-%3a", "--error", "/dev/null")
+        array = self.finished(
+            "echo done", "--name", "/50%j", "--array", "7", "--output", "%x-%N-%3a", "--error", "/dev/null"
+        )
         self.assertEqual(self.cluster.lines(f"_50%j-{self.cluster.jobs(array)[0]['node']}-007"), ["done"])
 
     def test_a_file_that_cannot_be_written_fails_the_job(self):

@@ -25,15 +25,21 @@ class Pip(SharedClusterCase):
         (self.cluster.work / "requirements.txt").write_text(f"--no-index\n./{WHEEL}\n")
 
     def run_job(self, *arguments, status=0):
-        return self.cluster.run("job", "submit", "--wait", "--pip", "requirements.txt", *arguments, status=status)
+        return self.cluster.run(
+            "job", "submit", "--wait", "--pip", "requirements.txt", *arguments, status=status
+        )
 
     def test_concurrent_jobs_share_one_installation_until_the_content_changes(self):
         self.write_package("one")
         (self.cluster.work / "hashlib.py").write_text("raise SystemExit('shadowed')\n")
-        array = self.cluster.submit("--pip", "requirements.txt", "--array", "1-3", "--node", "a", "--", *PRINT_VALUE)
+        array = self.cluster.submit(
+            "--pip", "requirements.txt", "--array", "1-3", "--node", "a", "--", *PRINT_VALUE
+        )
         self.cluster.run("job", "wait", array)
         logs = [self.cluster.logs(f"{array}_{index}") for index in (1, 2, 3)]
-        self.assertEqual(([log.endswith(b"one\n") for log in logs], b"".join(logs).count(b"installing")), ([True] * 3, 1))
+        self.assertEqual(
+            ([log.endswith(b"one\n") for log in logs], b"".join(logs).count(b"installing")), ([True] * 3, 1)
+        )
         self.write_package("two")
         self.assertEqual(self.run_job("--upload-workdir", "--", *PRINT_VALUE).stdout, b"two\n")
 
@@ -41,15 +47,24 @@ class Pip(SharedClusterCase):
         self.write_package("late")
         wheels = self.cluster.directory / "wheels"
         wheels.mkdir()
-        (self.cluster.work / "requirements.txt").write_text(f"--no-index\n--find-links file://{wheels}\nsample\n")
-        self.assertRegex(self.run_job("--", *PRINT_VALUE, status=1).stderr, b"(?s)No matching distribution.*pip cannot install")
+        (self.cluster.work / "requirements.txt").write_text(
+            f"--no-index\n--find-links file://{wheels}\nsample\n"
+        )
+        self.assertRegex(
+            self.run_job("--", *PRINT_VALUE, status=1).stderr,
+            b"(?s)No matching distribution.*pip cannot install",
+        )
         (self.cluster.work / WHEEL).rename(wheels / WHEEL)
-        (self.cluster.work / "job.sh").write_text("#!/bin/sh\n#SBATCH -N 2 -o out\nsrun python3 -c 'import sample; print(sample.VALUE)'\n")
+        (self.cluster.work / "job.sh").write_text(
+            "#!/bin/sh\n#SBATCH -N 2 -o out\nsrun python3 -c 'import sample; print(sample.VALUE)'\n"
+        )
         self.run_job("job.sh")
         self.assertEqual(self.cluster.lines("out").count("late"), 2)
         self.write_package("replaced")
         (self.cluster.work / WHEEL).rename(wheels / WHEEL)
-        (self.cluster.work / "requirements.txt").write_text(f"--no-index\n--find-links file://{wheels}\nsample\n")
+        (self.cluster.work / "requirements.txt").write_text(
+            f"--no-index\n--find-links file://{wheels}\nsample\n"
+        )
         self.assertEqual(self.run_job("--", *PRINT_VALUE).stdout, b"replaced\n")
 
     def test_the_former_name_of_the_distribution_never_reaches_an_index(self):

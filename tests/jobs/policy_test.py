@@ -16,10 +16,14 @@ class Policy(JobsCase):
         self.cluster.start_node("a", "--cpus", "4", "--gpus", "2", "--price", "7200")
 
     def start_sweep(self, script, values="range(0,100000,1)", **variables):
-        (self.cluster.work / "trial.sh").write_text(f"#!/bin/sh\necho >> {self.cluster.work}/trials\n{script}\necho loss=1\n")
+        (self.cluster.work / "trial.sh").write_text(
+            f"#!/bin/sh\necho >> {self.cluster.work}/trials\n{script}\necho loss=1\n"
+        )
         (self.cluster.work / "trial.sh").chmod(0o755)
         options = ("--metric", "loss", "--goal", "minimize", "--set", "troupe.gpus=1")
-        return self.cluster.start("troupe", "sweep", "run", "./trial.sh", f"x={values}", *options, **variables)
+        return self.cluster.start(
+            "troupe", "sweep", "run", "./trial.sh", f"x={values}", *options, **variables
+        )
 
     def reserved_gpus(self):
         return sum(job["gpus"] for job in self.cluster.jobs("--active") if job["state"] == "running")
@@ -49,7 +53,9 @@ class Policy(JobsCase):
 
     def test_a_wide_job_gets_the_node_that_only_trials_hold(self):
         self.cluster.set_queues("{one: {}, two: {quota: {gpus: 2, cpus: 1}}}")
-        self.cluster.wait_for_state(self.cluster.submit_script(UNTIL_GO, "--queue", "one", "--gpus", "1"), "running")
+        self.cluster.wait_for_state(
+            self.cluster.submit_script(UNTIL_GO, "--queue", "one", "--gpus", "1"), "running"
+        )
         self.cluster.start_node("b", "--cpus", "4", "--gpus", "2")
         self.start_sweep("sleep 0.1", TROUPE_QUEUE="one")
         wait_until(lambda: self.reserved_gpus() == 4)
@@ -70,11 +76,21 @@ class Policy(JobsCase):
         self.assertIn("the max_time_limit of queue default", sweep.output())
 
     def test_the_queue_bounds_the_grace_period_and_the_memory(self):
-        self.cluster.set_queues("{short: {max_time_limit: 1m}, tight: {limit: {memory: 1GiB}}, usual: {default_memory_per_cpu: 300MiB}}")
+        self.cluster.set_queues(
+            "{short: {max_time_limit: 1m}, tight: {limit: {memory: 1GiB}}, usual: {default_memory_per_cpu: 300MiB}}"
+        )
         submit = ("job", "submit", "--queue")
-        self.assertIn("the grace period must be at most 30s", self.cluster.text(*submit, "short", "--grace-period", "7d", "--", "true", status=1))
+        self.assertIn(
+            "the grace period must be at most 30s",
+            self.cluster.text(*submit, "short", "--grace-period", "7d", "--", "true", status=1),
+        )
         self.assertIn("memory must be requested", self.cluster.text(*submit, "tight", "--", "true", status=1))
-        self.assertEqual(self.cluster.job(self.cluster.submit("--queue", "usual", "--cpus", "2", "--", "true"))["resources"]["memory"], 600 << 20)
+        self.assertEqual(
+            self.cluster.job(self.cluster.submit("--queue", "usual", "--cpus", "2", "--", "true"))[
+                "resources"
+            ]["memory"],
+            600 << 20,
+        )
 
     def test_a_forced_stop_ends_a_grace_period(self):
         number = self.cluster.submit_script(STUBBORN, "--grace-period", "1d")
@@ -86,26 +102,41 @@ class Policy(JobsCase):
 
     def test_a_running_job_is_signaled_requeued_and_updated(self):
         self.cluster.set_queues("{default: {max_time_limit: 1d}, other: {}}")
-        number = self.cluster.submit_script(f"trap 'echo >> signals' USR1; echo >> started; {UNTIL_GO}", "--time-limit", "1h")
+        number = self.cluster.submit_script(
+            f"trap 'echo >> signals' USR1; echo >> started; {UNTIL_GO}", "--time-limit", "1h"
+        )
         self.cluster.wait_for_lines("started")
-        wait_until(lambda: self.cluster.run("job", "signal", number, "--signal", "usr1", status=None).returncode == 0)
+        wait_until(
+            lambda: self.cluster.run("job", "signal", number, "--signal", "usr1", status=None).returncode == 0
+        )
         self.cluster.wait_for_lines("signals")
         self.cluster.run("job", "requeue", number)
         self.cluster.wait_for_lines("started", 2)
-        self.assertIn("at most 1d", self.cluster.text("job", "update", number, "--time-limit", "2d", status=1))
-        self.assertIn("only a waiting job", self.cluster.text("job", "update", number, "--to-queue", "other", status=1))
+        self.assertIn(
+            "at most 1d", self.cluster.text("job", "update", number, "--time-limit", "2d", status=1)
+        )
+        self.assertIn(
+            "only a waiting job", self.cluster.text("job", "update", number, "--to-queue", "other", status=1)
+        )
         self.cluster.run("job", "update", number, "--time-limit", "0.1s")
         self.assert_fields(self.cluster.wait_for_state(number, "failed"), attempts=1)
         self.assertEqual(self.cluster.causes(number), ["requeued", "time_limit"])
-        self.assertIn("only a running job", self.cluster.text("job", "signal", number, "-s", "TERM", status=1))
+        self.assertIn(
+            "only a running job", self.cluster.text("job", "signal", number, "-s", "TERM", status=1)
+        )
 
     def test_a_waiting_job_changes_its_priority_and_queue(self):
         self.cluster.set_queues("{default: {}, closed: {limit: {cpus: 4}}}")
         self.cluster.submit_script(UNTIL_GO, "--cpus", "4")
-        numbers = [self.cluster.submit_script(f"echo {name} >> order", "--cpus", "4", "--queue", "closed") for name in "ab"]
+        numbers = [
+            self.cluster.submit_script(f"echo {name} >> order", "--cpus", "4", "--queue", "closed")
+            for name in "ab"
+        ]
         self.cluster.run("job", "update", "--queue", "closed", "--to-queue", "default")
         self.cluster.run("job", "update", numbers[1], "--priority", "1")
-        self.assertEqual(json.loads(self.cluster.run("job", "list", numbers[0], "--json").stdout)["queue"], "default")
+        self.assertEqual(
+            json.loads(self.cluster.run("job", "list", numbers[0], "--json").stdout)["queue"], "default"
+        )
         self.cluster.go()
         self.assertEqual(self.cluster.wait_for_lines("order", 2), ["b", "a"])
 

@@ -24,7 +24,9 @@ class RealSlurm(unittest.TestCase):
     def run_script(self, name):
         self.site.use_new_workdir()
         slurm_recording.prepare(self.site.work, name)
-        done = self.site.shell(f"sbatch --parsable --wait {name} {' '.join(slurm_recording.ARGUMENTS)}", status=None, timeout=150)
+        done = self.site.shell(
+            f"sbatch --parsable --wait {name} {' '.join(slurm_recording.ARGUMENTS)}", status=None, timeout=150
+        )
         return slurm_recording.describe(self.site.work, name, int(done.stdout), done.returncode)
 
     def test_the_session_is_what_slurm_answers(self):
@@ -43,6 +45,10 @@ class RealSlurm(unittest.TestCase):
 if __name__ == "__main__":
     if not has_real_slurm():
         skip_script("this test needs root, Slurm and MariaDB")
-    if not IS_RECORDING and " 22." not in subprocess.run(["slurmctld", "-V"], stdout=subprocess.PIPE, text=True, check=True).stdout:
+    if (
+        not IS_RECORDING
+        and " 22."
+        not in subprocess.run(["slurmctld", "-V"], stdout=subprocess.PIPE, text=True, check=True).stdout
+    ):
         skip_script("the recording is of Slurm 22.05, and later versions set other variables")
     unittest.main(argv=[word for word in sys.argv if word != "--record"])

@@ -20,7 +20,11 @@ class Retention(JobsCase):
         rotated = sorted(state.glob("audit-[0-9]*.jsonl"))
         self.assertEqual(len(rotated), 31)
         self.assertTrue((state / "audit-of-mine.jsonl").exists())
-        entries = [json.loads(line) for path in (*rotated, state / "audit.jsonl") for line in path.read_text().splitlines()]
+        entries = [
+            json.loads(line)
+            for path in (*rotated, state / "audit.jsonl")
+            for line in path.read_text().splitlines()
+        ]
         kept = [entry["target"] for entry in entries if entry["action"] == "submit"]
         self.assertLess(len(kept), len(submitted))
         self.assertEqual(kept, submitted[-len(kept) :])

@@ -25,8 +25,12 @@ class Sessions(JobsCase):
         return self.cluster.wait_for_job(1, lambda job: job["state"] in FINAL_STATES)
 
     def test_a_shell_survives_restarts_of_the_head(self):
-        client = self.shell('while read line; do echo "got $line"; done; exit 3', stdin=subprocess.PIPE, bufsize=0)
-        for number, stop in enumerate((self.cluster.kill_head, lambda: self.cluster.stop_head(self.cluster.head))):
+        client = self.shell(
+            'while read line; do echo "got $line"; done; exit 3', stdin=subprocess.PIPE, bufsize=0
+        )
+        for number, stop in enumerate(
+            (self.cluster.kill_head, lambda: self.cluster.stop_head(self.cluster.head))
+        ):
             client.stdin.write(b"before %d\n" % number)
             wait_for_output(client, f"got before {number}")
             stop()
@@ -55,10 +59,26 @@ class Sessions(JobsCase):
         job = self.cluster.submit_script(f"echo > started; {UNTIL_GO}")
         self.cluster.wait_for_lines("started")
         with Relay(self.cluster.head.address) as relay, source.open("rb") as stdin, copy.open("wb") as stdout:
-            command = ("troupe", "job", "exec", job, "--head", relay.address, "--", "sh", "-c", f"cat; {UNTIL_GO.replace('go', 'cut')}")
+            command = (
+                "troupe",
+                "job",
+                "exec",
+                job,
+                "--head",
+                relay.address,
+                "--",
+                "sh",
+                "-c",
+                f"cat; {UNTIL_GO.replace('go', 'cut')}",
+            )
             client = self.cluster.start(*command, stdin=stdin, stdout=stdout)
             for cut in range(1, 6):
-                wait_until(lambda cut=cut: client.output().count("reconnected") >= cut - 1 and copy.stat().st_size > cut * 1000, client.output)
+                wait_until(
+                    lambda cut=cut: (
+                        client.output().count("reconnected") >= cut - 1 and copy.stat().st_size > cut * 1000
+                    ),
+                    client.output,
+                )
                 relay.cut()
             (self.cluster.work / "cut").touch()
             self.assertIn("reconnected", self.cluster.finish(client))

@@ -53,20 +53,29 @@ class InsideJobs(SiteCase):
             self.assertEqual((self.lines("starts"), self.lines("statuses")), (["0", "1", "2"], ["0"] * 3))
 
     def test_a_job_with_no_requeue_cannot_requeue_itself(self):
-        self.site.wait_for_state(self.submit("scontrol requeue $SLURM_JOB_ID", "--no-requeue -o out"), "FAILED")
+        self.site.wait_for_state(
+            self.submit("scontrol requeue $SLURM_JOB_ID", "--no-requeue -o out"), "FAILED"
+        )
         self.assertIn("--no-requeue", self.lines("out")[0])
 
     def test_a_chain_of_successors_outlives_its_links(self):
-        self.submit("echo $PATH | tr : '\\n' | wc -l >> links\n[ $(wc -l < links) = 3 ] || sbatch --dependency=singleton $0")
+        self.submit(
+            "echo $PATH | tr : '\\n' | wc -l >> links\n[ $(wc -l < links) = 3 ] || sbatch --dependency=singleton $0"
+        )
         wait_until(lambda: len(self.lines("links")) == 3, "three links")
         self.assertEqual(len(set(self.lines("links"))), 1, "PATH must not grow")
 
     def test_the_programs_of_a_login_shell_find_the_commands(self):
-        self.site.wait_for_state(self.submit("timeout 60 srun squeue -h -j $SLURM_JOB_ID -o %T > state", shell="/bin/bash -l"), "COMPLETED")
+        self.site.wait_for_state(
+            self.submit("timeout 60 srun squeue -h -j $SLURM_JOB_ID -o %T > state", shell="/bin/bash -l"),
+            "COMPLETED",
+        )
         self.assertEqual(self.lines("state"), ["RUNNING"])
 
     def test_srun_needs_none_of_the_variables(self):
-        self.site.wait_for_state(self.submit("unset ${!SLURM_@}; srun -n1 printenv SLURM_JOB_NAME SLURM_NTASKS > out"), "COMPLETED")
+        self.site.wait_for_state(
+            self.submit("unset ${!SLURM_@}; srun -n1 printenv SLURM_JOB_NAME SLURM_NTASKS > out"), "COMPLETED"
+        )
         self.assertEqual(self.lines("out"), ["chain", "1"])
 
 
@@ -80,23 +89,48 @@ class LoginHost(SiteCase):
         self.site.shell("troupe slurm uninstall . && test -x squeue && ! test -e sbatch")
 
     def test_without_a_real_slurm_the_links_suffice(self):
-        self.assertIn("add ", self.site.shell("troupe slurm install first && troupe slurm install second && troupe slurm install first").stderr)
+        self.assertIn(
+            "add ",
+            self.site.shell(
+                "troupe slurm install first && troupe slurm install second && troupe slurm install first"
+            ).stderr,
+        )
         self.assertIn("JOBID", self.site.shell("PATH=$PWD/first:$PWD/second TROUPE_SLURM= squeue").stdout)
         self.site.shell("troupe slurm uninstall first && rmdir first")
 
     def test_an_unsupported_form_fails_and_is_named(self):
-        for command, name in (("sbatch --reservation=x --wrap true", "--reservation"), ("squeue --steps", "--steps"), ("squeue -o %z", "%z"), ("sacct -o AveCPUFreq", "AveCPUFreq"),
-                              ("sacct -j 7.0", "7.0"), ("sinfo -t planned", "planned"), ("scontrol suspend 7", "suspend"), ("scontrol show topology", "topology"),
-                              ("scancel -u ''", "--user"), ("scancel 7.0", "7.0"), ("scancel -M other 7", "other"), ("srun --mpi=pmix true", "--mpi"),
-                              ("srun --pty -o file true", "--output")):
+        for command, name in (
+            ("sbatch --reservation=x --wrap true", "--reservation"),
+            ("squeue --steps", "--steps"),
+            ("squeue -o %z", "%z"),
+            ("sacct -o AveCPUFreq", "AveCPUFreq"),
+            ("sacct -j 7.0", "7.0"),
+            ("sinfo -t planned", "planned"),
+            ("scontrol suspend 7", "suspend"),
+            ("scontrol show topology", "topology"),
+            ("scancel -u ''", "--user"),
+            ("scancel 7.0", "7.0"),
+            ("scancel -M other 7", "other"),
+            ("srun --mpi=pmix true", "--mpi"),
+            ("srun --pty -o file true", "--output"),
+        ):
             with self.subTest(command):
                 self.assertIn(name, self.site.shell(command, status=1).stderr)
 
     def test_a_hint_gets_a_note(self):
-        hints = ("--gpu-bind=closest", "--gres-flags=enforce-binding", "--threads-per-core=1", "--wait-all-nodes=1", "--tmp=1G", "--ntasks-per-core=1")
+        hints = (
+            "--gpu-bind=closest",
+            "--gres-flags=enforce-binding",
+            "--threads-per-core=1",
+            "--wait-all-nodes=1",
+            "--tmp=1G",
+            "--ntasks-per-core=1",
+        )
         done = self.site.shell(f"sbatch --parsable --hold {' '.join(hints)} --wrap true")
         self.assertRegex(done.stdout, r"^\d+\n$")
-        self.assertEqual([line.split()[1] for line in done.stderr.splitlines()], [hint.split("=")[0] for hint in hints])
+        self.assertEqual(
+            [line.split()[1] for line in done.stderr.splitlines()], [hint.split("=")[0] for hint in hints]
+        )
 
     def test_each_end_has_its_state(self):
         late = self.site.submit("-t 0:01 --wrap 'sleep 600'")
@@ -108,26 +142,38 @@ class LoginHost(SiteCase):
         first = self.site.submit(f"-J one --wrap '{UNTIL_GO}'")
         second, third = (self.site.submit("-J one -d singleton --wrap true") for _ in range(2))
         self.site.wait_for_state(self.site.submit("-J other -d singleton --wrap true"), "COMPLETED")
-        self.assertEqual(self.site.shell(f"scancel {second}; squeue -h -j {third} -o %R").stdout, "(Dependency)\n")
+        self.assertEqual(
+            self.site.shell(f"scancel {second}; squeue -h -j {third} -o %R").stdout, "(Dependency)\n"
+        )
         self.site.shell(f"scancel {first}")
         self.site.wait_for_state(third, "COMPLETED")
 
     def test_a_name_cannot_forge_a_line(self):
         job = self.site.submit("--hold -J $'a\\n7|COMPLETED' --wrap true")
-        for command in (f"sacct -nP -o jobname -j {job}", f"squeue -h -o %j -j {job}", f"scontrol -o show job {job}"):
+        for command in (
+            f"sacct -nP -o jobname -j {job}",
+            f"squeue -h -o %j -j {job}",
+            f"scontrol -o show job {job}",
+        ):
             self.assertEqual(self.site.shell(command).stdout.count("\n"), 1)
 
     def test_a_partition_lists_only_its_nodes(self):
         self.addCleanup(self.site.cluster.set_queues, "{main: {}}")
         self.site.cluster.set_queues("{main: {}, gpu: {nodes: [g1]}}")
-        self.assertEqual(self.site.shell("sinfo -h -p gpu,main -o '%P %N' | sort").stdout, "gpu g1\nmain* g1,n[1-2]\n")
+        self.assertEqual(
+            self.site.shell("sinfo -h -p gpu,main -o '%P %N' | sort").stdout, "gpu g1\nmain* g1,n[1-2]\n"
+        )
 
     def test_the_directory_of_the_output_may_be_missing(self):
-        self.site.shell("sbatch --wait -o logs/script/out --wrap 'echo script; srun -o logs/step/out echo step'")
+        self.site.shell(
+            "sbatch --wait -o logs/script/out --wrap 'echo script; srun -o logs/step/out echo step'"
+        )
         self.assertEqual(self.lines("logs/script/out") + self.lines("logs/step/out"), ["script", "step"])
 
     def test_a_filter_cancels_only_the_jobs_of_the_user(self):
-        self.site.shell("for user in ada bob; do TROUPE_USER=$user sbatch --hold --wrap true; done; TROUPE_USER=ada scancel -t PENDING")
+        self.site.shell(
+            "for user in ada bob; do TROUPE_USER=$user sbatch --hold --wrap true; done; TROUPE_USER=ada scancel -t PENDING"
+        )
         self.assertEqual(self.site.shell("squeue -h -o %u").stdout, "bob\n")
 
     def test_the_step_of_srun_gets_signals(self):

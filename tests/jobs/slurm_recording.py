@@ -31,7 +31,13 @@ def describe(directory, name, job, status):
     """Tasks write in any order, so the lines are sorted. The messages of srun itself are left out."""
     files = {}
     for path in sorted(directory.rglob("*")):
-        if path.is_file() and path.name not in (name, "report") and (path.name != "failure.log" or name == "failure.sh"):
+        if (
+            path.is_file()
+            and path.name not in (name, "report")
+            and (path.name != "failure.log" or name == "failure.sh")
+        ):
             file = re.sub(rf"(?<=[-._]){job}(?=[-._])", "JOB", str(path.relative_to(directory)), count=1)
-            files[file] = sorted(line for line in path.read_text().splitlines() if not line.startswith("srun: "))
+            files[file] = sorted(
+                line for line in path.read_text().splitlines() if not line.startswith("srun: ")
+            )
     return {"status": status, "files": files}

@@ -15,7 +15,9 @@ from support.waiting import wait_until
 class Submit(unittest.TestCase):
     def test_a_script_runs_and_its_status_and_output_are_recorded(self) -> None:
         with tempfile.TemporaryDirectory() as directory:
-            Path(directory, "train.py").write_text("import os, sys\nprint('in', os.getcwd(), os.environ['LR'])\nsys.exit(int(sys.argv[1]))\n")
+            Path(directory, "train.py").write_text(
+                "import os, sys\nprint('in', os.getcwd(), os.environ['LR'])\nsys.exit(int(sys.argv[1]))\n"
+            )
             options = ("--workdir", directory, "--env", "LR=0.1")
             good = submit(*options, "--", sys.executable, "train.py", "0")
             bad = submit(*options, "--retries", "1", "--", sys.executable, "train.py", "3")
@@ -27,7 +29,13 @@ class Submit(unittest.TestCase):
 
     def test_the_working_directory_is_uploaded(self) -> None:
         with tempfile.TemporaryDirectory() as directory:
-            files = {".gitignore": "*.tmp\nout/\n", "a b/c.txt": "kept", "x.tmp": "no", "out/y": "no", "run": "#!/bin/sh\nfind . -type f -o -type l | sort; cat 'a b/c.txt' link\n"}
+            files = {
+                ".gitignore": "*.tmp\nout/\n",
+                "a b/c.txt": "kept",
+                "x.tmp": "no",
+                "out/y": "no",
+                "run": "#!/bin/sh\nfind . -type f -o -type l | sort; cat 'a b/c.txt' link\n",
+            }
             for name, text in files.items():
                 Path(directory, name).parent.mkdir(exist_ok=True)
                 Path(directory, name).write_text(text)
@@ -50,13 +58,25 @@ class Submit(unittest.TestCase):
             self.assertEqual(troupe("job", "logs", number).output, "1 3 sums.yaml\n")
             self.assertEqual(job(number)["name"], "sums")
             file.write_text("command: [echo, 'a  b']\nretries: 1\nqueu: x\n")
-            self.assertIn("sums.yaml:3: unknown key queu in the file; did you mean queue?", troupe("job", "submit", str(file), status=1).output)
+            self.assertIn(
+                "sums.yaml:3: unknown key queu in the file; did you mean queue?",
+                troupe("job", "submit", str(file), status=1).output,
+            )
 
     def test_the_log_can_be_followed(self) -> None:
         with tempfile.TemporaryDirectory() as directory:
-            number = submit("--workdir", directory, "--", "sh", "-c", "echo one; until [ -e go ]; do sleep 0.05; done; echo two")
+            number = submit(
+                "--workdir",
+                directory,
+                "--",
+                "sh",
+                "-c",
+                "echo one; until [ -e go ]; do sleep 0.05; done; echo two",
+            )
             wait_until(lambda: "one" in troupe("job", "logs", number).output)
-            with subprocess.Popen(["troupe", "job", "logs", "-f", number], stdout=subprocess.PIPE, text=True) as following:
+            with subprocess.Popen(
+                ["troupe", "job", "logs", "-f", number], stdout=subprocess.PIPE, text=True
+            ) as following:
                 assert following.stdout is not None
                 self.assertEqual(following.stdout.readline(), "one\n")
                 Path(directory, "go").touch()
@@ -93,15 +113,32 @@ class Submit(unittest.TestCase):
         self.assertEqual(job(number)["state"], "stopped")
 
     def test_arguments_after_the_dashes_belong_to_the_command(self) -> None:
-        number = submit("--env", "A=1", "--env", "B=2", "--", "sh", "-c", 'echo "$A $B $@"', "--name", "x y", "--cpus", "9")
+        number = submit(
+            "--env",
+            "A=1",
+            "--env",
+            "B=2",
+            "--",
+            "sh",
+            "-c",
+            'echo "$A $B $@"',
+            "--name",
+            "x y",
+            "--cpus",
+            "9",
+        )
         troupe("job", "wait", number)
         self.assertIn("1 2 x y --cpus 9", troupe("job", "logs", number).output)
-        self.assertIn("unknown option --cpu", troupe("job", "submit", "--cpu", "2", "--", "true", status=2).output)
+        self.assertIn(
+            "unknown option --cpu", troupe("job", "submit", "--cpu", "2", "--", "true", status=2).output
+        )
 
     def test_troupe_list_shows_the_job_and_troupe_kill_fails_it(self) -> None:
         number = submit("--", "sleep", "1000")
         wait_until(lambda: job(number)["state"] == "running")
-        self.assertIn(number, [str(one["job"]) for one in json.loads(troupe("list", "jobs", "--json").output)])
+        self.assertIn(
+            number, [str(one["job"]) for one in json.loads(troupe("list", "jobs", "--json").output)]
+        )
         troupe("kill", f"job:{number}")
         wait_until(lambda: job(number)["state"] == "failed")
 
@@ -111,7 +148,10 @@ class Submit(unittest.TestCase):
 
     def test_a_rejected_submission_creates_no_job(self) -> None:
         before = troupe("job", "list", "--json").output
-        self.assertIn("queue nihgt not found", troupe("job", "submit", "--queue", "nihgt", "--", "true", status=1).output)
+        self.assertIn(
+            "queue nihgt not found",
+            troupe("job", "submit", "--queue", "nihgt", "--", "true", status=1).output,
+        )
         self.assertEqual(troupe("job", "list", "--json").output, before)
         number = submit("--", "sleep", "1000")
         wait_until(lambda: job(number)["state"] == "running")
@@ -129,7 +169,9 @@ class Submit(unittest.TestCase):
 
     def test_exceeding_the_memory_request_is_reported(self) -> None:
         eat = "import time\nkept = []\nwhile True: kept.append(b'a' * 4_000_000); time.sleep(0.05)"
-        seen = troupe("job", "submit", "--wait", "--memory", "64MiB", "--", sys.executable, "-c", eat, status=137).output
+        seen = troupe(
+            "job", "submit", "--wait", "--memory", "64MiB", "--", sys.executable, "-c", eat, status=137
+        ).output
         self.assertIn("but requested 64.0MiB", seen)
         self.assertIn("2000MiB", troupe("job", "submit", "--memory", "2000", "--", "true", status=2).output)
 
@@ -139,9 +181,17 @@ class Submit(unittest.TestCase):
         self.assertIn("rank 3", troupe("job", "logs", number).output)
 
     def test_a_job_that_cannot_run_reports_the_cause(self) -> None:
-        self.assertIn("no-such-program", troupe("job", "submit", "--wait", "--", "no-such-program", status=127).output)
-        self.assertIn("/nowhere", troupe("job", "submit", "--wait", "--workdir", "/nowhere", "--", "true", status=127).output)
-        self.assertIn("unknown command sumbit; did you mean submit?", troupe("job", "sumbit", "--", "true", status=2).output)
+        self.assertIn(
+            "no-such-program", troupe("job", "submit", "--wait", "--", "no-such-program", status=127).output
+        )
+        self.assertIn(
+            "/nowhere",
+            troupe("job", "submit", "--wait", "--workdir", "/nowhere", "--", "true", status=127).output,
+        )
+        self.assertIn(
+            "unknown command sumbit; did you mean submit?",
+            troupe("job", "sumbit", "--", "true", status=2).output,
+        )
         self.assertIn("job 99999", troupe("job", "wait", "99999", status=1).output)
 
 

@@ -10,9 +10,15 @@ def write_workflow(cluster, steps, **top):
 
     def logged(name, step):
         item = "@$item" if "foreach" in step or "matrix" in step else ""
-        return step | {"command": f'echo "{name}{item}" >> starts; {step["command"]}'} if "command" in step else step
+        return (
+            step | {"command": f'echo "{name}{item}" >> starts; {step["command"]}'}
+            if "command" in step
+            else step
+        )
 
-    (cluster.work / "w.yaml").write_text(json.dumps({"steps": {name: logged(name, step) for name, step in steps.items()}, **top}, indent=1))
+    (cluster.work / "w.yaml").write_text(
+        json.dumps({"steps": {name: logged(name, step) for name, step in steps.items()}, **top}, indent=1)
+    )
 
 
 class WorkflowCase(SharedClusterCase):
@@ -34,8 +40,15 @@ class WorkflowCase(SharedClusterCase):
         return text
 
     def states(self, *options):
-        return {step["step"]: step["state"] for step in self.cluster.records("workflow", "status", "w.yaml", *options)}
+        return {
+            step["step"]: step["state"]
+            for step in self.cluster.records("workflow", "status", "w.yaml", *options)
+        }
 
     def saved(self):
         """Returns the contents of the files among the saved versions of outputs."""
-        return sorted(path.read_text().strip() for path in self.path(".troupe-workflow/w.yaml/previous").rglob("*") if path.is_file())
+        return sorted(
+            path.read_text().strip()
+            for path in self.path(".troupe-workflow/w.yaml/previous").rglob("*")
+            if path.is_file()
+        )

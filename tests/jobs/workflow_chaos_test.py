@@ -29,7 +29,9 @@ def lattice():
             wait = f"until [ -e allowed-{level} ]; do sleep 0.02; done"
             command = f"echo {name} >> out/{name}; {wait}; cat /dev/null {' '.join(inputs)} | sha256sum >> out/{name}"
             steps[name] = {"command": command, "inputs": inputs, "outputs": [f"out/{name}"]}
-            contents[f"out/{name}"] = f"{name}\n{hashlib.sha256(''.join(contents[path] for path in inputs).encode()).hexdigest()}  -\n"
+            contents[f"out/{name}"] = (
+                f"{name}\n{hashlib.sha256(''.join(contents[path] for path in inputs).encode()).hexdigest()}  -\n"
+            )
     return steps, contents
 
 
@@ -39,11 +41,17 @@ class WorkflowChaos(JobsCase):
         self.cluster.start_node("a", "--cpus", WIDTH)
 
     def controllers(self):
-        return [pid for pid in processes_with("TEST_CLUSTER", self.cluster.directory) if b"--control-workflow\0" in read_process_file(pid, "cmdline")]
+        return [
+            pid
+            for pid in processes_with("TEST_CLUSTER", self.cluster.directory)
+            if b"--control-workflow\0" in read_process_file(pid, "cmdline")
+        ]
 
     def test_it_finishes_without_its_submitter_after_a_restart_of_the_head_and_of_its_controller(self):
         cluster = self.cluster
-        write_workflow(cluster, {"first": {"command": UNTIL_GO}, "second": {"command": "true", "after": "first"}})
+        write_workflow(
+            cluster, {"first": {"command": UNTIL_GO}, "second": {"command": "true", "after": "first"}}
+        )
         submitter = cluster.start("troupe", "workflow", "run", "w.yaml")
         cluster.wait_for_lines("starts")
         submitter.kill()
@@ -89,7 +97,9 @@ class WorkflowChaos(JobsCase):
         for job in sorted(cluster.jobs(), key=lambda job: job["job"]):
             states[job["name"].rpartition("-")[0]].append(job["state"])
         starts = collections.Counter(cluster.lines("starts"))
-        print(f"{sum(len(states[name]) for name in steps)} jobs for {len(steps)} steps, and {len(states['workflow'])} controllers")
+        print(
+            f"{sum(len(states[name]) for name in steps)} jobs for {len(steps)} steps, and {len(states['workflow'])} controllers"
+        )
         for name in steps:
             self.assertEqual(states[name], ["failed"] * (len(states[name]) - 1) + ["succeeded"], name)
             self.assertLessEqual(starts[name], len(states[name]), name)

@@ -46,18 +46,48 @@ SOURCES = ("a", "b.json", "data")
 PYTHON = f"{sys.executable} -S -E"
 # Each reader has its command, its script in tools/, and the file that it reads without any literal path.
 READERS = {
-    "import": (PYTHON, "import sys; sys.path.insert(0, 'src'); import project.network as n; print(n.WIDTH)", "src/project/network.py"),
+    "import": (
+        PYTHON,
+        "import sys; sys.path.insert(0, 'src'); import project.network as n; print(n.WIDTH)",
+        "src/project/network.py",
+    ),
     "open": (PYTHON, "print(open('hidden/' + 'open').read())", "hidden/open"),
     "native": ("awk -f", 'BEGIN { getline line < ("hidden/" "native"); print line }', "hidden/native"),
-    "child": (PYTHON, "import os; os.spawnve(os.P_WAIT, '/bin/sh', ['sh', 'hidden/' + 'child'], {})", "hidden/child"),
+    "child": (
+        PYTHON,
+        "import os; os.spawnve(os.P_WAIT, '/bin/sh', ['sh', 'hidden/' + 'child'], {})",
+        "hidden/child",
+    ),
     "listing": (PYTHON, "import os; print(sorted(os.listdir('hidden/' + 'parts')))", "hidden/parts"),
     "optional": ("sh", 'name=optional; [ ! -e "hidden/$(echo $name)" ] || echo found', "hidden/optional"),
-    "own_link": ("sh", 'ln -s ../hidden/linked scratch/$$; cat scratch/$$/x; rm scratch/$$', "hidden/linked/x"),
-    "resolved": (PYTHON, "import os; print(open(os.path.realpath('hidden/' + 'current')).read())", "hidden/current"),
+    "own_link": (
+        "sh",
+        "ln -s ../hidden/linked scratch/$$; cat scratch/$$/x; rm scratch/$$",
+        "hidden/linked/x",
+    ),
+    "resolved": (
+        PYTHON,
+        "import os; print(open(os.path.realpath('hidden/' + 'current')).read())",
+        "hidden/current",
+    ),
     "realpath": ("sh", 'cat "$(realpath hidden/current)"', "hidden/current"),
-    "update": (PYTHON, "print(open('../outside/' + 'table', 'r+').read())", "../outside/table"),  # SQLite opens files this way.
+    "update": (
+        PYTHON,
+        "print(open('../outside/' + 'table', 'r+').read())",
+        "../outside/table",
+    ),  # SQLite opens files this way.
 }
-HIDDEN_FILES = ("src/project/network.py", "hidden/open", "hidden/native", "hidden/child", "hidden/linked/x", "hidden/current", "../outside/table", "hidden/parts/1", "hidden/optional")
+HIDDEN_FILES = (
+    "src/project/network.py",
+    "hidden/open",
+    "hidden/native",
+    "hidden/child",
+    "hidden/linked/x",
+    "hidden/current",
+    "../outside/table",
+    "hidden/parts/1",
+    "hidden/optional",
+)
 
 
 @dataclasses.dataclass
@@ -65,13 +95,17 @@ class Step:
     name: str
     kind: str
     declared: list
-    named: list = dataclasses.field(default_factory=list)  # The command names these, but the file does not declare them.
+    named: list = dataclasses.field(
+        default_factory=list
+    )  # The command names these, but the file does not declare them.
     variable: str = ""
     foreach: object = None
     gate_of: str = ""  # It runs after the gate on this step's score, and reads its output without naming it.
     retries: int = 0
     readers: list = dataclasses.field(default_factory=list)
-    unnamed: list = dataclasses.field(default_factory=list)  # It reads the outputs of these steps, and only its job shows that.
+    unnamed: list = dataclasses.field(
+        default_factory=list
+    )  # It reads the outputs of these steps, and only its job shows that.
     adds_to: str = ""  # It adds a file to the output of this step.
     is_gated: bool = False
 
@@ -81,12 +115,21 @@ class Step:
 
     def outputs(self):
         path = self.path + ("/$item_stem" if self.foreach else "")
-        return [path, *([path + suffix] if (suffix := {"link": ".real", "scored": ".json"}.get(self.kind)) else [])]
+        return [
+            path,
+            *([path + suffix] if (suffix := {"link": ".real", "scored": ".json"}.get(self.kind)) else []),
+        ]
 
     def command(self, version):
-        reads = [f"show {path}" for path in self.declared + self.named] + [f"show_unnamed {self.gate_of}"] * bool(self.gate_of)
-        reads += ['show "$item"'] * (self.foreach == {"files": "items/*.in"}) + [f'echo {version} "{self.variable}"']
-        reads += [f"{READERS[reader][0]} tools/{reader}" for reader in self.readers] + [f"show_unnamed {name}" for name in self.unnamed]
+        reads = [f"show {path}" for path in self.declared + self.named] + [
+            f"show_unnamed {self.gate_of}"
+        ] * bool(self.gate_of)
+        reads += ['show "$item"'] * (self.foreach == {"files": "items/*.in"}) + [
+            f'echo {version} "{self.variable}"'
+        ]
+        reads += [f"{READERS[reader][0]} tools/{reader}" for reader in self.readers] + [
+            f"show_unnamed {name}" for name in self.unnamed
+        ]
         reads += [f"add_to {self.adds_to}"] * bool(self.adds_to)
         body = BODIES[self.kind].replace("OUT", self.outputs()[0]).replace("NAME", self.name)
         member = "@$item_stem" if self.foreach else ""
@@ -107,7 +150,11 @@ class Sources:
 def generate_steps(generator, is_recent):
     steps = []
     has_links, has_undeclared = (generator.random() < 0.5 for _ in range(2))
-    kinds = [kind for kind in BODIES if (is_recent or kind != "resumed") and (has_links or kind not in ("link", "on_disk"))]
+    kinds = [
+        kind
+        for kind in BODIES
+        if (is_recent or kind != "resumed") and (has_links or kind not in ("link", "on_disk"))
+    ]
     for index in range(generator.randint(2, 5)):
         step = Step(f"s{index}", generator.choice(kinds), [], retries=int(generator.random() < 0.1))
         scored = [earlier.name for earlier in steps if earlier.kind == "scored"]
@@ -115,33 +162,53 @@ def generate_steps(generator, is_recent):
             step.kind, step.gate_of = "file", generator.choice(scored)
         elif is_recent and generator.random() < 0.35:
             step.kind = generator.choice(("file", "directory"))
-            step.foreach = generator.choice((["x", "y"], "$names", {"files": "items/*.in"}, {"from": "out/list"}))
+            step.foreach = generator.choice(
+                (["x", "y"], "$names", {"files": "items/*.in"}, {"from": "out/list"})
+            )
         for source in generator.sample([*SOURCES, *steps], generator.randint(0 if step.gate_of else 1, 2)):
-            path = source if source in SOURCES else generator.choice((source.path, f"alias/{source.name}" if has_links else source.path))
+            path = (
+                source
+                if source in SOURCES
+                else generator.choice((source.path, f"alias/{source.name}" if has_links else source.path))
+            )
             may_be_named = has_undeclared and source != "data" and (source in SOURCES or not source.foreach)
             (step.named if may_be_named and generator.random() < 0.4 else step.declared).append(path)
-        step.variable = generator.choice(("", "", "$TONE" if has_undeclared else "", "$rate" if is_recent else ""))
+        step.variable = generator.choice(
+            ("", "", "$TONE" if has_undeclared else "", "$rate" if is_recent else "")
+        )
         steps.append(step)
     return steps
 
 
 def add_hidden_uses(generator, steps):
     for index, step in enumerate(steps):
-        needed = [earlier for earlier in steps[:index] if earlier.name in {Path(path).name for path in step.declared + step.named}]
+        needed = [
+            earlier
+            for earlier in steps[:index]
+            if earlier.name in {Path(path).name for path in step.declared + step.named}
+        ]
         step.is_gated = bool(step.gate_of) or any(earlier.is_gated for earlier in needed)
         step.readers = generator.sample(list(READERS), generator.choice((0, 1, 1, 2)))
         # A step whose dependency is unknown starts even if a gate skips that dependency.
         others = [earlier.name for earlier in steps[:index] if not earlier.is_gated]
         if others and generator.random() < 0.25:
             step.unnamed = [generator.choice(others)]
-        directories = [earlier.name for earlier in needed if earlier.kind in ("directory", "on_disk") and not earlier.foreach]
+        directories = [
+            earlier.name
+            for earlier in needed
+            if earlier.kind in ("directory", "on_disk") and not earlier.foreach
+        ]
         if directories and not step.foreach and generator.random() < 0.7:
             step.adds_to = generator.choice(directories)
 
 
 def contents_of(path):
     if path.is_dir():
-        return {entry.name: contents_of(entry) for entry in sorted(path.iterdir()) if not entry.name.startswith(".added-")}
+        return {
+            entry.name: contents_of(entry)
+            for entry in sorted(path.iterdir())
+            if not entry.name.startswith(".added-")
+        }
     return path.read_text() if path.exists() else None
 
 
@@ -164,8 +231,16 @@ class History:
         self.sources = Sources(files, {step.name: 0 for step in self.steps})
         self.earlier_sources = []
         # A history has only some kinds of events, so that one kind does not hide the faults of another.
-        events = [self.edit_step, self.revert, self.kill, self.stop, self.damage] + [self.force, self.target] * self.is_recent
-        self.events = [self.edit_file, self.edit_file, self.edit_hidden_file, *self.random.sample(events, self.random.randint(1, len(events)))]
+        events = [self.edit_step, self.revert, self.kill, self.stop, self.damage] + [
+            self.force,
+            self.target,
+        ] * self.is_recent
+        self.events = [
+            self.edit_file,
+            self.edit_file,
+            self.edit_hidden_file,
+            *self.random.sample(events, self.random.randint(1, len(events))),
+        ]
         self.options = []
         self.results = collections.defaultdict(list)  # For each job, the signatures that need no further run.
         self.finishes = collections.Counter()
@@ -173,7 +248,17 @@ class History:
         self.log = []
 
     def create(self, work, control):
-        for directory in (control, work / "out", work / "disk", work / "tools", work / "src/project", work / "hidden/parts", work / "hidden/linked", work / "scratch", work.parent / "outside"):
+        for directory in (
+            control,
+            work / "out",
+            work / "disk",
+            work / "tools",
+            work / "src/project",
+            work / "hidden/parts",
+            work / "hidden/linked",
+            work / "scratch",
+            work.parent / "outside",
+        ):
             directory.mkdir(parents=True)
         (control / "functions").write_text(FUNCTIONS)
         for name, (_, script, _) in READERS.items():
@@ -185,7 +270,12 @@ class History:
                 (work / step.path).symlink_to(f"../disk/{step.name}")
 
     def write_sources(self, work):
-        for path in [*work.glob("data/*"), *work.glob("items/*"), *work.glob("hidden/parts/*"), *work.glob("hidden/optional")]:
+        for path in [
+            *work.glob("data/*"),
+            *work.glob("items/*"),
+            *work.glob("hidden/parts/*"),
+            *work.glob("hidden/optional"),
+        ]:
             if str(path.relative_to(work)) not in self.sources.files:
                 path.unlink()
         for directory in ("data", "items"):
@@ -195,18 +285,31 @@ class History:
                 (work / name).unlink(missing_ok=True)
                 (work / name).symlink_to(f"version{content}")
                 name = f"hidden/version{content}"
-            (work / name).write_text({"src/project/network.py": "WIDTH = ", "hidden/child": "echo "}.get(name, "") + content + "\n")
-            if name.endswith((".py", "table")):  # Bytecode and data outside of the project are checked by their size and time.
+            (work / name).write_text(
+                {"src/project/network.py": "WIDTH = ", "hidden/child": "echo "}.get(name, "") + content + "\n"
+            )
+            if name.endswith(
+                (".py", "table")
+            ):  # Bytecode and data outside of the project are checked by their size and time.
                 os.utime(work / name, (int(content), int(content)))
 
     def write_workflow(self):
         steps = {"list": {"command": "cp list out/list", "outputs": ["out/list"]}} if self.is_recent else {}
         for step in self.order:
-            keys = {"command": step.command(self.sources.versions[step.name]), "inputs": step.declared, "outputs": step.outputs(), "retries": step.retries}
+            keys = {
+                "command": step.command(self.sources.versions[step.name]),
+                "inputs": step.declared,
+                "outputs": step.outputs(),
+                "retries": step.retries,
+            }
             if step.kind == "scored":
                 keys["inputs"] = [*step.declared, "score"]
                 steps[f"gate_{step.name}"] = {"gate": {"file": f"{step.path}.json", "condition": "score > 5"}}
-            extras = {"after": step.gate_of and f"gate_{step.gate_of}", "foreach": step.foreach, "resume": step.kind == "resumed"}
+            extras = {
+                "after": step.gate_of and f"gate_{step.gate_of}",
+                "foreach": step.foreach,
+                "resume": step.kind == "resumed",
+            }
             steps[step.name] = keys | {key: value for key, value in extras.items() if value}
         top = {"parameters": {"rate": 0, "names": ["x"]}, "keep_versions": 2 * RUNS} if self.is_recent else {}
         (self.work / "w.yaml").write_text(json.dumps({"steps": steps} | top, indent=1))
@@ -226,7 +329,12 @@ class History:
         self.write_sources(work)
         outputs, signatures, skipped = {}, {}, set()
         for step in self.steps:
-            reads = step.declared + step.named + ["score"] * (step.kind == "scored") + [f"out/{name}" for name in step.unnamed]
+            reads = (
+                step.declared
+                + step.named
+                + ["score"] * (step.kind == "scored")
+                + [f"out/{name}" for name in step.unnamed]
+            )
             is_closed = step.gate_of and (step.gate_of in skipped or int(self.sources.files["score"]) <= 5)
             if is_closed or skipped & {Path(path).name for path in reads}:
                 skipped.add(step.name)
@@ -235,16 +343,31 @@ class History:
             command = step.command(self.sources.versions[step.name])
             variables = {"TONE": str(self.sources.tone), "rate": str(self.sources.rate)}
             for item in self.items_of(step):
-                environment = self.environment | variables | {"CONTROL": str(control), "item": item, "item_stem": Path(item).stem}
+                environment = (
+                    self.environment
+                    | variables
+                    | {"CONTROL": str(control), "item": item, "item_stem": Path(item).stem}
+                )
                 subprocess.run(["sh", "-ec", command], cwd=work, env=environment, check=True)
                 read = [contents_of(work / path) for path in reads + [item] * item.startswith("items/")]
                 read += [self.seen_by(reader) for reader in step.readers]
-                signatures[step.name + (f"@{Path(item).stem}" if item else "")] = (command, variables.get(step.variable[1:]), read, signatures.get(step.gate_of))
-            outputs |= {path: contents_of(work / path) for path in ([step.path] if step.foreach else step.outputs())}
+                signatures[step.name + (f"@{Path(item).stem}" if item else "")] = (
+                    command,
+                    variables.get(step.variable[1:]),
+                    read,
+                    signatures.get(step.gate_of),
+                )
+            outputs |= {
+                path: contents_of(work / path) for path in ([step.path] if step.foreach else step.outputs())
+            }
         return outputs, signatures
 
     def seen_by(self, reader):
-        files = {name: content for name, content in self.sources.files.items() if name.startswith(READERS[reader][2])}
+        files = {
+            name: content
+            for name, content in self.sources.files.items()
+            if name.startswith(READERS[reader][2])
+        }
         return list(files) if reader in ("listing", "optional") else files
 
     def edit_hidden_file(self):
@@ -256,7 +379,17 @@ class History:
         return name
 
     def edit_file(self):
-        name = self.random.choice(("a", "a", "b.json", "data/1", "data/2", "score", *("items/x.in", "items/y.in", "list") * self.is_recent))
+        name = self.random.choice(
+            (
+                "a",
+                "a",
+                "b.json",
+                "data/1",
+                "data/2",
+                "score",
+                *("items/x.in", "items/y.in", "list") * self.is_recent,
+            )
+        )
         if "/" in name and name in self.sources.files and self.random.random() < 0.4:
             del self.sources.files[name]
         elif name == "list":
@@ -270,7 +403,13 @@ class History:
         if part == "command":
             self.sources.versions[self.random.choice(self.steps).name] += 1
         else:
-            setattr(self.sources, part, tuple(self.random.sample("xyz", self.random.randint(1, 3))) if part == "names" else self.random.randrange(3))
+            setattr(
+                self.sources,
+                part,
+                tuple(self.random.sample("xyz", self.random.randint(1, 3)))
+                if part == "names"
+                else self.random.randrange(3),
+            )
         return part
 
     def revert(self):
@@ -290,7 +429,11 @@ class History:
 
     def damage(self):
         step = self.random.choice(self.steps)
-        outputs = sorted((self.work / step.path).glob("*")) if step.foreach else [self.work / path for path in step.outputs()]
+        outputs = (
+            sorted((self.work / step.path).glob("*"))
+            if step.foreach
+            else [self.work / path for path in step.outputs()]
+        )
         # A step that resumes has asked to trust its partial output.
         if not outputs or (step.kind == "resumed" and not self.results[step.name]):
             return None
@@ -320,13 +463,30 @@ class History:
 
     def run_workflow(self):
         """Returns the exit status."""
-        settings = [f"--set=rate={self.sources.rate}", "--set=names=" + ",".join(self.sources.names)] * self.is_recent
-        context = {"cwd": self.work, "env": self.environment | {"CONTROL": str(self.control), "TONE": str(self.sources.tone)}, "stderr": subprocess.STDOUT}
-        with (self.root / "output").open("w") as output, subprocess.Popen(["troupe", "workflow", "run", "w.yaml", *settings, *self.options], stdout=output, **context) as run:
+        settings = [
+            f"--set=rate={self.sources.rate}",
+            "--set=names=" + ",".join(self.sources.names),
+        ] * self.is_recent
+        context = {
+            "cwd": self.work,
+            "env": self.environment | {"CONTROL": str(self.control), "TONE": str(self.sources.tone)},
+            "stderr": subprocess.STDOUT,
+        }
+        with (
+            (self.root / "output").open("w") as output,
+            subprocess.Popen(
+                ["troupe", "workflow", "run", "w.yaml", *settings, *self.options], stdout=output, **context
+            ) as run,
+        ):
             try:
                 if any(self.control.glob("stop-*")):
-                    wait_until(lambda: run.poll() is not None or (self.control / "paused").exists(), "a step to pause")
-                    subprocess.run(["troupe", "workflow", "stop", "w.yaml"], stdout=output, check=True, **context)
+                    wait_until(
+                        lambda: run.poll() is not None or (self.control / "paused").exists(),
+                        "a step to pause",
+                    )
+                    subprocess.run(
+                        ["troupe", "workflow", "stop", "w.yaml"], stdout=output, check=True, **context
+                    )
                 run.wait(TIMEOUT_SECONDS)
             finally:
                 run.kill()
@@ -341,14 +501,25 @@ class History:
             for name in (name for name in signatures if name.partition("@")[0] == step.name):
                 signature = (signatures[name], self.finishes[step.gate_of])
                 has_lost_file = f".added-{name} was removed" in self.log[-1]
-                assert name not in begun or has_lost_file or f"--force={step.name}" in self.options or signature not in self.results[name], f"{name} ran, but is unaffected"
+                assert (
+                    name not in begun
+                    or has_lost_file
+                    or f"--force={step.name}" in self.options
+                    or signature not in self.results[name]
+                ), f"{name} ran, but is unaffected"
                 is_restorable = self.is_recent and not step.gate_of
                 if name in begun and (not is_restorable or name not in finished or was_stopped):
                     self.results[name] = []
                 # A job may have started before a dependency that only the job has revealed.
-                if name in finished and not was_stopped and (has_succeeded or not any(other.unnamed for other in self.steps)):
+                if (
+                    name in finished
+                    and not was_stopped
+                    and (has_succeeded or not any(other.unnamed for other in self.steps))
+                ):
                     self.results[name].append(signature)
-        assert set(begun) <= set(signatures), f"{begun} ran, but a run from nothing has only {list(signatures)}"
+        assert set(begun) <= set(signatures), (
+            f"{begun} ran, but a run from nothing has only {list(signatures)}"
+        )
 
     def remove_damaged_leftovers(self):
         """Once its item is gone, an output that the user has changed is the user's own file, which a run leaves alone."""
@@ -366,14 +537,20 @@ class History:
         self.remove_damaged_leftovers()
         status = self.run_workflow()
         was_stopped = (self.control / "paused").exists()
-        assert status == 0 or was_stopped or (self.control / "used").exists(), "the run has failed without a cause"
+        assert status == 0 or was_stopped or (self.control / "used").exists(), (
+            "the run has failed without a cause"
+        )
         self.check_jobs(signatures, was_stopped, status == 0)
         targets = [f"out/{option}" for option in self.options if not option.startswith("-")]
         for path, contents in expected.items():
             if status == 0 and (not targets or path in targets):
-                assert contents_of(self.work / path) == contents, f"{path} is {contents_of(self.work / path)}, but a run from nothing gives {contents}"
+                assert contents_of(self.work / path) == contents, (
+                    f"{path} is {contents_of(self.work / path)}, but a run from nothing gives {contents}"
+                )
         for step in self.steps:
-            assert step.kind != "on_disk" or (self.work / step.path).is_symlink(), f"the link {step.path} is gone"
+            assert step.kind != "on_disk" or (self.work / step.path).is_symlink(), (
+                f"the link {step.path} is gone"
+            )
         for path in self.control.iterdir():
             if path.name != "functions":
                 path.unlink()
@@ -402,7 +579,9 @@ class GeneratedWorkflows(SharedClusterCase):
         first = int(os.environ.get("TROUPE_FIRST_SEED", "0"))
         seeds = range(first, first + int(os.environ.get("TROUPE_SEEDS", "12")))
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
-            for seed, violation in zip(seeds, pool.map(lambda seed: History(seed, self.cluster).play(), seeds), strict=True):
+            for seed, violation in zip(
+                seeds, pool.map(lambda seed: History(seed, self.cluster).play(), seeds), strict=True
+            ):
                 with self.subTest(seed=seed):
                     if violation:
                         self.fail(violation)

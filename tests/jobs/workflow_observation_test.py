@@ -22,12 +22,24 @@ class Observation(WorkflowCase):
         return {"command": f"{PYTHON} {name}.code"}
 
     def compile(self, *options, source=READER):
-        if subprocess.run(["cc", "-x", "c", "-", *options], input=source, text=True, cwd=self.cluster.work, check=False).returncode != 0:
+        if (
+            subprocess.run(
+                ["cc", "-x", "c", "-", *options], input=source, text=True, cwd=self.cluster.work, check=False
+            ).returncode
+            != 0
+        ):
             self.skipTest(f"the compiler lacks {options}")
 
     def test_an_editable_package_outside_of_the_project_is_tracked_through_its_bytecode(self):
         self.write("../library/project/network.py", "WIDTH = 1")
-        self.define({"a": self.script("a", "import importlib.metadata, site; site.addsitedir('.'); import project.network; importlib.metadata.entry_points()")})
+        self.define(
+            {
+                "a": self.script(
+                    "a",
+                    "import importlib.metadata, site; site.addsitedir('.'); import project.network; importlib.metadata.entry_points()",
+                )
+            }
+        )
         self.write("project.pth", "../library")
         self.assert_runs("a")
         self.assert_runs("a", options=["--force"])
@@ -41,21 +53,36 @@ class Observation(WorkflowCase):
         for name in ("rows/1", "real/x", "helper.py"):
             self.write(name, "")
         self.path("link").symlink_to("real")
-        self.define({
-            "imports": self.script("imports", "import helper"),
-            "lists": self.script("lists", "import glob; glob.glob('rows/*')"),
-            "probes": self.script("probes", "import os; os.path.exists('optional')"),
-            "follows": self.script("follows", "open('link/x')"),
-            "clears": self.script("clears", "import os; os.environ.clear(); os.system('cat real/x')"),
-            "renames": self.script("renames", "import os; open('t', 'w'); os.rename('t', 'scratch'); open('scratch')"),
-        })
+        self.define(
+            {
+                "imports": self.script("imports", "import helper"),
+                "lists": self.script("lists", "import glob; glob.glob('rows/*')"),
+                "probes": self.script("probes", "import os; os.path.exists('optional')"),
+                "follows": self.script("follows", "open('link/x')"),
+                "clears": self.script("clears", "import os; os.environ.clear(); os.system('cat real/x')"),
+                "renames": self.script(
+                    "renames", "import os; open('t', 'w'); os.rename('t', 'scratch'); open('scratch')"
+                ),
+            }
+        )
         self.assert_runs("imports", "lists", "probes", "follows", "clears", "renames")
-        for name, steps in {"notes.py": [], "scratch": [], "rows/1": [], "rows/2": ["lists"], "optional": ["probes"], "real/x": ["follows", "clears"], "helper.py": ["imports"]}.items():
+        for name, steps in {
+            "notes.py": [],
+            "scratch": [],
+            "rows/1": [],
+            "rows/2": ["lists"],
+            "optional": ["probes"],
+            "real/x": ["follows", "clears"],
+            "helper.py": ["imports"],
+        }.items():
             self.write(name, "1")
             self.assert_runs(*steps)
 
     def test_code_beside_the_directories_of_the_system_is_tracked(self):
-        modules = [Path(self.enterContext(tempfile.TemporaryDirectory(dir=base)), "setting") for base in ("/var/tmp", "/dev/shm")]
+        modules = [
+            Path(self.enterContext(tempfile.TemporaryDirectory(dir=base)), "setting")
+            for base in ("/var/tmp", "/dev/shm")
+        ]
         for module in modules:
             module.write_text("1")
         self.define({"a": self.script("a", "\n".join(f"open('{module}')" for module in modules))})
@@ -77,7 +104,13 @@ class Observation(WorkflowCase):
     def test_a_library_is_found_through_the_search_path_of_its_caller(self):
         self.write("plugins/hidden", "")
         self.compile("-shared", "-fPIC", "-o", "plugins/reader.so")
-        self.compile("-ldl", "-Wl,--enable-new-dtags,-rpath,$ORIGIN/plugins", "-o", "host", source='#include <dlfcn.h>\nint main(void) { return !dlopen("reader.so", RTLD_NOW); }')
+        self.compile(
+            "-ldl",
+            "-Wl,--enable-new-dtags,-rpath,$ORIGIN/plugins",
+            "-o",
+            "host",
+            source='#include <dlfcn.h>\nint main(void) { return !dlopen("reader.so", RTLD_NOW); }',
+        )
         self.define({"a": {"command": "./host"}})
         self.assert_runs("a")
 
@@ -111,8 +144,14 @@ class Observation(WorkflowCase):
 
     def test_a_job_reveals_its_dependencies_and_parameters(self):
         self.write("settings.py", "import os\nRATE = os.environ.get('rate', 'none')\n")
-        use = self.script("use", "import settings\ntry: open('result', 'w').write(open('rows').read() + settings.RATE)\nfinally: open('go', 'w')")
-        steps = {"use": use | {"outputs": "result"}, "make": {"command": f"{UNTIL_GO}; echo $n > rows", "outputs": "rows"}}
+        use = self.script(
+            "use",
+            "import settings\ntry: open('result', 'w').write(open('rows').read() + settings.RATE)\nfinally: open('go', 'w')",
+        )
+        steps = {
+            "use": use | {"outputs": "result"},
+            "make": {"command": f"{UNTIL_GO}; echo $n > rows", "outputs": "rows"},
+        }
         self.define(steps, parameters={"n": 1, "rate": 5}, untracked=["go"])
         self.assert_runs("use", "make", "use")
         self.assertEqual(self.path("result").read_text().split(), ["1", "5"])
@@ -127,7 +166,9 @@ class Observation(WorkflowCase):
 
     def test_an_edit_during_the_job_and_its_revert(self):
         self.write("hidden", "old")
-        self.define({"a": {"command": f"cat $(echo hid)den > out; echo > ready; {UNTIL_GO}", "outputs": "out"}})
+        self.define(
+            {"a": {"command": f"cat $(echo hid)den > out; echo > ready; {UNTIL_GO}", "outputs": "out"}}
+        )
         run = self.cluster.start("troupe", "workflow", "run", "w.yaml")
         self.cluster.wait_for_lines("ready")
         self.write("hidden", "newer")
@@ -142,9 +183,21 @@ class Observation(WorkflowCase):
         self.assertIn("is missing", self.assert_runs("a"))
 
     def test_a_file_that_a_later_step_adds_is_no_damage(self):
-        evaluate = self.script("evaluate", "import os; os.makedirs('model/plots', exist_ok=True); open('model/t', 'w'); os.rename('model/t', 'model/eval.json')")
-        self.define({"train": {"command": "mkdir model; echo 1 > model/w", "outputs": "model"}, "evaluate": evaluate | {"inputs": "model"}, "export": {"command": "cat model/w", "inputs": "model"}})
-        self.assertIn("evaluate: warning: the file model/eval.json is not tracked", self.assert_runs("train", "evaluate", "export"))
+        evaluate = self.script(
+            "evaluate",
+            "import os; os.makedirs('model/plots', exist_ok=True); open('model/t', 'w'); os.rename('model/t', 'model/eval.json')",
+        )
+        self.define(
+            {
+                "train": {"command": "mkdir model; echo 1 > model/w", "outputs": "model"},
+                "evaluate": evaluate | {"inputs": "model"},
+                "export": {"command": "cat model/w", "inputs": "model"},
+            }
+        )
+        self.assertIn(
+            "evaluate: warning: the file model/eval.json is not tracked",
+            self.assert_runs("train", "evaluate", "export"),
+        )
         self.assert_runs()
         self.assert_runs("train", "evaluate", options=["--force", "train"])
         self.write("model/stray", "")
@@ -152,7 +205,12 @@ class Observation(WorkflowCase):
 
     def test_a_cache_of_the_step_and_a_removed_exception_are_noticed(self):
         self.write("raw", "1")
-        steps = {"a": self.script("a", "import os; os.path.exists('cache') or open('cache', 'w').write(open('raw').read()); open('cache'); open('raw')")}
+        steps = {
+            "a": self.script(
+                "a",
+                "import os; os.path.exists('cache') or open('cache', 'w').write(open('raw').read()); open('cache'); open('raw')",
+            )
+        }
         self.define(steps, untracked=["raw"])
         self.assert_runs("a")
         self.define(steps)

@@ -36,7 +36,9 @@ class Workflows(WorkflowCase):
         self.assert_runs("left")
         write_workflow(self.cluster, DIAMOND | {"join": DIAMOND["join"] | {"cpus": 2}})
         self.assert_runs()
-        write_workflow(self.cluster, DIAMOND | {"join": DIAMOND["join"] | {"command": "cat right left >> both"}})
+        write_workflow(
+            self.cluster, DIAMOND | {"join": DIAMOND["join"] | {"command": "cat right left >> both"}}
+        )
         self.assert_runs("join")
         self.assertEqual(self.cluster.lines("both"), ["c", "a"])
         self.assertEqual(set(self.states().values()), {"succeeded"})
@@ -44,7 +46,11 @@ class Workflows(WorkflowCase):
     def test_a_program_is_an_input_however_its_path_is_spelled(self):
         program = self.cluster.work / "bin/program"
         program.parent.mkdir()
-        paths = {"plain": "bin/program", "absolute": str(program), "lr_0.1": f"../{self.cluster.work.name}/bin/program"}
+        paths = {
+            "plain": "bin/program",
+            "absolute": str(program),
+            "lr_0.1": f"../{self.cluster.work.name}/bin/program",
+        }
         write_workflow(self.cluster, {name: {"command": path} for name, path in paths.items()})
         for version in (1, 2):
             program.write_text(f"#!/bin/sh\necho {version}\n")
@@ -54,8 +60,15 @@ class Workflows(WorkflowCase):
 
     def test_independent_steps_run_in_parallel_with_their_resources_and_variables(self):
         steps = {
-            "a": {"command": f"{UNTIL_GO}; echo $WHO $CUDA_VISIBLE_DEVICES > a.txt", "gpus": 2, "outputs": "a.txt"},
-            "b": {"command": "until grep -q a starts; do sleep 0.05; done; touch go; echo $WHO > b", "env": {"WHO": "own"}},
+            "a": {
+                "command": f"{UNTIL_GO}; echo $WHO $CUDA_VISIBLE_DEVICES > a.txt",
+                "gpus": 2,
+                "outputs": "a.txt",
+            },
+            "b": {
+                "command": "until grep -q a starts; do sleep 0.05; done; touch go; echo $WHO > b",
+                "env": {"WHO": "own"},
+            },
         }
         write_workflow(self.cluster, steps, env={"WHO": "shared"})
         self.assert_runs("a", "b")
@@ -63,19 +76,34 @@ class Workflows(WorkflowCase):
 
     def test_a_failure_skips_only_its_dependents_and_a_retry_keeps_what_the_step_resumes(self):
         command = "mkdir -p state; echo x >> state/tries; echo x >> result; echo no luck; test -e go"
-        steps = {"flaky": {"command": command, "outputs": ["state", "result"], "resume": ["state"]}, "next": {"command": "true", "after": "flaky"}, "other": {"command": "true"}}
+        steps = {
+            "flaky": {"command": command, "outputs": ["state", "result"], "resume": ["state"]},
+            "next": {"command": "true", "after": "flaky"},
+            "other": {"command": "true"},
+        }
         write_workflow(self.cluster, steps, untracked=["go"])
         self.assertIn("has never run", self.assert_runs(status=1, command="resume"))
         self.assertIn("| no luck", self.assert_runs("flaky", "other", status=1))
         self.assertEqual(self.states(), {"flaky": "failed", "next": "skipped", "other": "succeeded"})
         self.cluster.go()
         self.assert_runs("flaky", "next", command="resume")
-        self.assertEqual((self.cluster.lines("state/tries"), self.cluster.lines("result")), (["x", "x"], ["x"]))
+        self.assertEqual(
+            (self.cluster.lines("state/tries"), self.cluster.lines("result")), (["x", "x"], ["x"])
+        )
 
     def test_scripts_are_inputs_however_the_command_names_them(self):
-        scripts = {"quoted": "my s.sh", "below": "src/s.sh", "absolute": "t.sh", "program": "run", "nested": "u.sh"}
+        scripts = {
+            "quoted": "my s.sh",
+            "below": "src/s.sh",
+            "absolute": "t.sh",
+            "program": "run",
+            "nested": "u.sh",
+        }
         commands = ['sh "my s.sh"', "cd src && sh s.sh", "sh $PWD/t.sh", "./run", "sh -c 'sh u.sh'"]
-        write_workflow(self.cluster, {name: {"command": command} for name, command in zip(scripts, commands, strict=True)})
+        write_workflow(
+            self.cluster,
+            {name: {"command": command} for name, command in zip(scripts, commands, strict=True)},
+        )
         (self.cluster.work / "src").mkdir()
         for version in range(2):
             for path in scripts.values():
@@ -92,11 +120,15 @@ class Workflows(WorkflowCase):
         write_workflow(self.cluster, {"edited": {"command": "echo 2 >> source", "inputs": "source"}})
         for runs in (2, 1):
             self.write("source", "1")
-            self.assertIn("the input source changed after the step was submitted", self.assert_runs(*["edited"] * runs))
+            self.assertIn(
+                "the input source changed after the step was submitted", self.assert_runs(*["edited"] * runs)
+            )
 
     def test_a_gate_decides_whether_later_steps_run(self):
         gate = {"file": "result.json", "condition": "eval.loss < base"}
-        write_workflow(self.cluster, {"improved": {"gate": gate}, "deploy": {"command": "true", "after": ["improved"]}})
+        write_workflow(
+            self.cluster, {"improved": {"gate": gate}, "deploy": {"command": "true", "after": ["improved"]}}
+        )
         self.write("result.json", '{"eval": {"loss": 2}, "base": 2}')
         self.assertIn("eval.loss (2) < base (2) is false", self.assert_runs())
         self.assertEqual(self.states(), {"improved": "closed", "deploy": "skipped"})
@@ -118,7 +150,13 @@ class Workflows(WorkflowCase):
         }
         write_workflow(self.cluster, steps)
         text = self.assert_runs("lazy", "piped", "first", status=1)
-        for message in ("did not create the output nothing", "this workflow has not created it", "the input absent does not exist", "nowhere", "5 failed"):
+        for message in (
+            "did not create the output nothing",
+            "this workflow has not created it",
+            "the input absent does not exist",
+            "nowhere",
+            "5 failed",
+        ):
             self.assertIn(message, text)
         self.assertEqual((self.cluster.work / "mine").read_text(), "precious")
 
@@ -191,7 +229,12 @@ class OwnClusters(JobsCase):
 
     def test_steps_that_a_temporary_cluster_cannot_fit_fail(self):
         cluster = self.enterContext(JobCluster())
-        needs = {"one": {"cpus": 100000}, "two": {"cpus": 100000, "nodes": 2}, "spread": {"nodes": 2, "launch": "node"}, "labeled": {"labels": {"a": "b"}}}
+        needs = {
+            "one": {"cpus": 100000},
+            "two": {"cpus": 100000, "nodes": 2},
+            "spread": {"nodes": 2, "launch": "node"},
+            "labeled": {"labels": {"a": "b"}},
+        }
         write_workflow(cluster, {name: {"command": "true", **keys} for name, keys in needs.items()})
         output = cluster.text("workflow", "run", "w.yaml", status=1)
         for name in needs:

@@ -26,7 +26,10 @@ def prose(page: pathlib.Path) -> str:
 
 def anchors(page: pathlib.Path) -> set[str]:
     """Returns the anchors that GitHub derives from the headings."""
-    names = [re.sub(r"[^\w -]", "", text.lower()).replace(" ", "-") for text in re.findall(r"(?m)^#+ (.+)", prose(page))]
+    names = [
+        re.sub(r"[^\w -]", "", text.lower()).replace(" ", "-")
+        for text in re.findall(r"(?m)^#+ (.+)", prose(page))
+    ]
     return {f"{name}-{n}" if n else name for name in names for n in range(names.count(name))}
 
 
@@ -55,7 +58,10 @@ def faults(page: pathlib.Path) -> Iterator[tuple[int, str]]:
 
 
 def main() -> int:
-    pages = [*TOP.glob("*.md"), *(page for directory in DIRECTORIES for page in sorted((TOP / directory).rglob("*.md")))]
+    pages = [
+        *TOP.glob("*.md"),
+        *(page for directory in DIRECTORIES for page in sorted((TOP / directory).rglob("*.md"))),
+    ]
     wrong = [f"{page.relative_to(TOP)}:{number}: {what}" for page in pages for number, what in faults(page)]
     for line in wrong:
         print(line)

@@ -18,11 +18,23 @@ MAY_USE = {
 # Libraries that users could have written. They include the public headers, actors/support and their own files.
 ON_PUBLIC_HEADERS = ("actors/data/", "actors/serve/", "actors/support/", "actors/sweep/", "actors/train/")
 # They may also include these, which know nothing of clusters.
-UTILITIES = {"core/base/backoff.h", "core/base/clock.h", "core/base/concurrently.h", "core/base/labels.h",
-             "core/blobs/directory_listing.h",
-             "core/blobs/hash.h", "core/os/capture.h", "core/os/files.h", "core/os/process.h", "core/os/signals.h",
-             "core/os/torchrun.h", "core/programs/elf_file.h", "core/text/strings.h", "runtime/agent/visible_gpus.h",
-             "runtime/environment/description.h"}
+UTILITIES = {
+    "core/base/backoff.h",
+    "core/base/clock.h",
+    "core/base/concurrently.h",
+    "core/base/labels.h",
+    "core/blobs/directory_listing.h",
+    "core/blobs/hash.h",
+    "core/os/capture.h",
+    "core/os/files.h",
+    "core/os/process.h",
+    "core/os/signals.h",
+    "core/os/torchrun.h",
+    "core/programs/elf_file.h",
+    "core/text/strings.h",
+    "runtime/agent/visible_gpus.h",
+    "runtime/environment/description.h",
+}
 COMMANDS = "tools/troupe/"
 # The directory of the troupe command that is not a command itself, and that every command may include.
 SHARED_BY_COMMANDS = "tools/troupe/cli"
@@ -72,7 +84,9 @@ def violation(name: str, used: str) -> str:
         return "a library may not include the troupe command"
     is_of_command = used.startswith(COMMANDS) and directory_of(used) != SHARED_BY_COMMANDS
     if is_of_command and directory_of(used) != directory_of(name) and name != COMMANDS + "main.cpp":
-        return "only a command itself and main.cpp may include its directory; move the shared code to a library"
+        return (
+            "only a command itself and main.cpp may include its directory; move the shared code to a library"
+        )
     return ""
 
 
@@ -103,7 +117,9 @@ def find_problems(top: pathlib.Path) -> list[str]:
             graph.setdefault(directory_of(name), {}).setdefault(directory_of(used), name)
     for cycle in cycles(graph):
         if not cycle <= KNOWN_CYCLE:
-            edges = [f"{graph[a][b]} includes {b}" for a in sorted(cycle) for b in sorted(graph[a]) if b in cycle]
+            edges = [
+                f"{graph[a][b]} includes {b}" for a in sorted(cycle) for b in sorted(graph[a]) if b in cycle
+            ]
             problems.append(f"a cycle between {', '.join(sorted(cycle))}:\n  " + "\n  ".join(edges))
     return problems
 

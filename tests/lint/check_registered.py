@@ -36,13 +36,21 @@ def scripts_of_ctest(build):
 def main():
     build = Path(sys.argv[1]).resolve()
     units = read_units(TOP, build)
-    if os.environ.get("TROUPE_SANITIZE") or not {"test_torch", "emulated_cuda"} <= {unit.target for unit in units}:
+    if os.environ.get("TROUPE_SANITIZE") or not {"test_torch", "emulated_cuda"} <= {
+        unit.target for unit in units
+    }:
         return 77
     repository = Repository(TOP)
-    files = sorted(name for name in repository.files(repository.snapshot()) if not name.startswith(USED_ELSEWHERE))
+    files = sorted(
+        name for name in repository.files(repository.snapshot()) if not name.startswith(USED_ELSEWHERE)
+    )
     compiled, scripts = {name for unit in units for name in unit.sources}, scripts_of_ctest(build)
     findings = [
-        *(f"{name}: no target compiles this file; add it to one" for name in files if name.endswith(".cpp") and name not in compiled),
+        *(
+            f"{name}: no target compiles this file; add it to one"
+            for name in files
+            if name.endswith(".cpp") and name not in compiled
+        ),
         *(
             f"{name}: no test runs this file; register it in tests/CMakeLists.txt"
             for name in files

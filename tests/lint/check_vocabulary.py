@@ -31,7 +31,10 @@ STANDARD_TERMS = {
 }
 ADVICE = {word: advice for words, advice in STANDARD_TERMS.items() for word in words.split()}
 LIMIT = re.compile(r"k(Most|Least)([A-Z]\w*)?|(most|least)(_\w*)?")
-TOKEN = re.compile(r"""(?P<comment>(?://[^\n]*\s*)+)|R"(\w*)\(.*?\)\2"|"(?:\\.|[^"\\\n])*"|(?<!\w)'(?:\\.|[^'\\\n])+'|\d[\w']*|(?P<name>\w+)""", re.S)
+TOKEN = re.compile(
+    r"""(?P<comment>(?://[^\n]*\s*)+)|R"(\w*)\(.*?\)\2"|"(?:\\.|[^"\\\n])*"|(?<!\w)'(?:\\.|[^'\\\n])+'|\d[\w']*|(?P<name>\w+)""",
+    re.S,
+)
 PUBLIC_HEADER = re.compile(r"actors/(torch/)?troupe/\w+\.h|core/http/server\.h")
 # These use the older names on purpose.
 OLDER_PROGRAMS = ("tests/compatibility/", "tests/package/")
@@ -41,7 +44,11 @@ def advice_for(name):
     words = [word.lower() for word in re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+", name)]
     if name.isupper():  # The macros of other libraries.
         return None
-    return "max, min" if LIMIT.fullmatch(name) else next((ADVICE[word] for word in words if word in ADVICE), None)
+    return (
+        "max, min"
+        if LIMIT.fullmatch(name)
+        else next((ADVICE[word] for word in words if word in ADVICE), None)
+    )
 
 
 def names_in(source):
@@ -57,7 +64,11 @@ def findings(path, source, fixed_names):
             found = [(phrase[0], advice) for rule, advice in RULES for phrase in rule.finditer(text)]
         elif name := match["name"]:
             # A short name such as `folder` is fixed only as a member, and not as a variable.
-            is_member = source[match.start() - 1] in ".>:" or source[match.end()] == "(" or PUBLIC_HEADER.fullmatch(path)
+            is_member = (
+                source[match.start() - 1] in ".>:"
+                or source[match.end()] == "("
+                or PUBLIC_HEADER.fullmatch(path)
+            )
             is_fixed = name in fixed_names and (is_member or not name.isalpha() or not name.islower())
             found = [(name, advice)] if not is_fixed and (advice := advice_for(name)) else []
         else:
@@ -76,13 +87,26 @@ def check_the_checker():
 
 def main():
     check_the_checker()
-    listed = subprocess.check_output(["git", "ls-files", "--cached", "--others", "--exclude-standard"], cwd=TOP, text=True)
-    paths = [name for name in listed.splitlines() if name.endswith((".h", ".cpp", ".cu")) and (TOP / name).is_file()]
+    listed = subprocess.check_output(
+        ["git", "ls-files", "--cached", "--others", "--exclude-standard"], cwd=TOP, text=True
+    )
+    paths = [
+        name
+        for name in listed.splitlines()
+        if name.endswith((".h", ".cpp", ".cu")) and (TOP / name).is_file()
+    ]
     sources = {name: (TOP / name).read_text() for name in paths if not name.startswith(OLDER_PROGRAMS)}
     exempt = set(pathlib.Path(TOP, "tools/lib/lint_exempt").read_text().split())
-    declaring = [name for name in sources if (name in exempt and name.endswith(".h")) or PUBLIC_HEADER.fullmatch(name)]
+    declaring = [
+        name for name in sources if (name in exempt and name.endswith(".h")) or PUBLIC_HEADER.fullmatch(name)
+    ]
     fixed_names = set().union(*(names_in(sources[name]) for name in declaring))
-    found = [finding for name, source in sources.items() if name not in exempt for finding in findings(name, source, fixed_names)]
+    found = [
+        finding
+        for name, source in sources.items()
+        if name not in exempt
+        for finding in findings(name, source, fixed_names)
+    ]
     print(*found, sep="\n")
     return 1 if found else 0
 

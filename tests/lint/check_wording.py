@@ -31,10 +31,16 @@ STANDARD_TERMS = {
     r"passed over": "skipped",
 }
 RULES = [
-    (re.compile(rf"(?<![\w`/.:=<\"'-])(?:{phrase.replace(' ', r'[ ]+')})(?![\w`(/=\"'-])", re.IGNORECASE), advice)
+    (
+        re.compile(rf"(?<![\w`/.:=<\"'-])(?:{phrase.replace(' ', r'[ ]+')})(?![\w`(/=\"'-])", re.IGNORECASE),
+        advice,
+    )
     for phrase, advice in STANDARD_TERMS.items()
 ]
-C_TOKEN = re.compile(r"""//[^\n]*|/\*.*?\*/|R"(\w*)\((?P<raw>.*?)\)\1"|(?<![\w])'(?:\\.|[^'\\\n])'|(?P<text>(?:"(?:\\.|[^"\\\n])*"\s*)+)""", re.S)
+C_TOKEN = re.compile(
+    r"""//[^\n]*|/\*.*?\*/|R"(\w*)\((?P<raw>.*?)\)\1"|(?<![\w])'(?:\\.|[^'\\\n])'|(?P<text>(?:"(?:\\.|[^"\\\n])*"\s*)+)""",
+    re.S,
+)
 JS_TOKEN = re.compile(r"""//[^\n]*|(?P<text>"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|`(?:\\.|[^`\\])*`)""")
 
 
@@ -47,7 +53,9 @@ def literals(source, token):
 def python_literals(source):
     """Docstrings below the module's are comments. The module's docstring is usually the help text."""
     tree = ast.parse(source)
-    comments = {node.value for node in ast.walk(tree) if isinstance(node, ast.Expr) and node is not tree.body[0]}
+    comments = {
+        node.value for node in ast.walk(tree) if isinstance(node, ast.Expr) and node is not tree.body[0]
+    }
     for node in ast.walk(tree):
         if isinstance(node, ast.Constant) and isinstance(node.value, str) and node not in comments:
             yield node.lineno, node.value
@@ -93,7 +101,9 @@ def check_the_checker():
 
 def main():
     check_the_checker()
-    listed = subprocess.check_output(["git", "ls-files", "--cached", "--others", "--exclude-standard"], cwd=TOP, text=True)
+    listed = subprocess.check_output(
+        ["git", "ls-files", "--cached", "--others", "--exclude-standard"], cwd=TOP, text=True
+    )
     paths = [TOP / name for name in listed.splitlines()]
     found = [
         finding

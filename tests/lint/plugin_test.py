@@ -83,9 +83,17 @@ class Plugin(unittest.TestCase):
                 Path(directory, name).write_text(text)
 
             def findings(*options):
-                tidy = [CLANG_TIDY, f"--config-file={TOP}/.clang-tidy", "--header-filter=.*", "--system-headers", *options]
+                tidy = [
+                    CLANG_TIDY,
+                    f"--config-file={TOP}/.clang-tidy",
+                    "--header-filter=.*",
+                    "--system-headers",
+                    *options,
+                ]
                 command = [*tidy, "own.cpp", "--", "-isystem", "system"]
-                output = subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False).stdout
+                output = subprocess.run(
+                    command, cwd=directory, capture_output=True, text=True, check=False
+                ).stdout
                 return set(re.findall(r"([\w.]+:\d+):\d+: error: ", output))
 
             own = {"own.h:1", "own.cpp:3", "own.cpp:4", "own.cpp:6", "own.cpp:7", "own.cpp:8"}

@@ -26,7 +26,17 @@ BURN = "import time\nwhile time.process_time() < 0.3: pass"
 
 class Meter(ClusterCase):
     def measure(self, script, status=0):
-        run(METER, self.work / "costs", "Some.Name", "sh", "-c", script, status=status, cwd=self.work, BURN=BURN)
+        run(
+            METER,
+            self.work / "costs",
+            "Some.Name",
+            "sh",
+            "-c",
+            script,
+            status=status,
+            cwd=self.work,
+            BURN=BURN,
+        )
         return costs.read_costs(self.work / "costs")["Some.Name"]
 
     def test_the_time_includes_children_and_orphans(self):
@@ -45,8 +55,14 @@ class Budget(unittest.TestCase):
             choose = random.Random(seed)
             seconds = {f"component{index}": choose.uniform(50, 100) for index in range(8)} | {"large": 500}
             budget = {name: value / sum(seconds.values()) for name, value in seconds.items()}
-            grown, growth, speed = choose.choice(sorted(seconds)), choose.choice([0.5, 1, 1.2, 1.3, 3]), choose.uniform(0.3, 3)
-            totals = {name: value * speed * (growth if name == grown else 1) for name, value in seconds.items()}
+            grown, growth, speed = (
+                choose.choice(sorted(seconds)),
+                choose.choice([0.5, 1, 1.2, 1.3, 3]),
+                choose.uniform(0.3, 3),
+            )
+            totals = {
+                name: value * speed * (growth if name == grown else 1) for name, value in seconds.items()
+            }
             warned = [warning.split()[0] for warning in costs.budget_warnings(totals, budget)]
             self.assertEqual(warned, [grown] if growth > 1.25 else [], seed)
 
@@ -72,10 +88,16 @@ class Runs(ClusterCase):
         (self.build / "compile_commands.json").write_text("[]")
         labels = {name: name.split(".")[0] + (";extended" if "Extended" in name else "") for name in NAMES}
         (self.build / "tests.tsv").write_text("".join(f"{name}\t{labels[name]}\t\t\n" for name in NAMES))
-        (self.build / "CTestTestfile.cmake").write_text("".join(f"add_test([[{name}]] sh -c [[{SCRIPT}]] [[{name}]])\n" for name in NAMES))
+        (self.build / "CTestTestfile.cmake").write_text(
+            "".join(f"add_test([[{name}]] sh -c [[{SCRIPT}]] [[{name}]])\n" for name in NAMES)
+        )
         Repository(self.top).git("init", "--quiet")
         Repository(self.top).git("add", "--all")
-        self.env |= {"PYTHONPATH": str(self.top / "tools/lib"), "TROUPE_JOBS": "1", "TROUPE_NOT_RUN": str(self.work / "not_run")}
+        self.env |= {
+            "PYTHONPATH": str(self.top / "tools/lib"),
+            "TROUPE_JOBS": "1",
+            "TROUPE_NOT_RUN": str(self.work / "not_run"),
+        }
 
     def begin(self, tier, *options, fail=(), block=(), during_the_build=lambda: None):
         for name, lines in {"started": (), "fail": fail, "block": block}.items():
@@ -109,10 +131,14 @@ class Runs(ClusterCase):
                     process.wait(self.timeout)
                     self.assertLessEqual(set(self.started()), set(expected), (seed, step))
                     self.assertLessEqual(passed, self.recorded(), (seed, step))
-                    self.assertLessEqual(self.recorded(), passed | set(self.started()) - set(stuck), (seed, step))
+                    self.assertLessEqual(
+                        self.recorded(), passed | set(self.started()) - set(stuck), (seed, step)
+                    )
                     passed = self.recorded()
                 else:
-                    self.finish(self.begin("all", fail=stuck if ending == "fail" else ()), int(ending == "fail"))
+                    self.finish(
+                        self.begin("all", fail=stuck if ending == "fail" else ()), int(ending == "fail")
+                    )
                     self.assertEqual(self.started(), expected, (seed, step))
                     passed = set(NAMES) - set(stuck) if ending == "fail" else set()
 
@@ -137,12 +163,18 @@ class Runs(ClusterCase):
         self.finish(self.begin("quick"))
         (self.work / "not_run").unlink()
         self.finish(self.begin("all"))
-        self.assertEqual(sorted((self.work / "not_run").read_text().splitlines()), sorted(f"a part of {name}" for name in NAMES))
+        self.assertEqual(
+            sorted((self.work / "not_run").read_text().splitlines()),
+            sorted(f"a part of {name}" for name in NAMES),
+        )
 
     def test_the_quick_tier_reports_its_costs_and_what_it_left_out_and_only_warns_of_the_budget(self):
         output = self.finish(self.begin("quick"))
         self.assertEqual(self.started(), NAMES[:2])
-        self.assertRegex(output, r"(?s)progress: .*CPU time by component.*%  First\n.*most expensive.* s  First.One\n.*warning: First used")
+        self.assertRegex(
+            output,
+            r"(?s)progress: .*CPU time by component.*%  First\n.*most expensive.* s  First.One\n.*warning: First used",
+        )
         self.assertEqual((self.work / "not_run").read_text().splitlines()[0], "the tests of Fourth, Third")
         self.finish(self.begin("quick", "--record-budget"))
         self.assertAlmostEqual(sum(costs.read_budget(self.top / costs.BUDGET).values()), 1, places=2)

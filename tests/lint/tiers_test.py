@@ -56,7 +56,16 @@ class Changes(unittest.TestCase):
 
     def commit(self, repository):
         repository.git("add", "--all")
-        repository.git("-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "--quiet", "--allow-empty", "--message=change")
+        repository.git(
+            "-c",
+            "user.name=test",
+            "-c",
+            "user.email=test@localhost",
+            "commit",
+            "--quiet",
+            "--allow-empty",
+            "--message=change",
+        )
 
     def clone(self, repository, *options):
         directory = tempfile.mkdtemp(dir=self.root)
@@ -64,10 +73,16 @@ class Changes(unittest.TestCase):
         return Repository(Path(directory))
 
     def unverified(self, repository):
-        return repository.changed(repository.verified_commit(), repository.snapshot()) - {VERIFIED_COMMIT, LINTED_COMMIT}
+        return repository.changed(repository.verified_commit(), repository.snapshot()) - {
+            VERIFIED_COMMIT,
+            LINTED_COMMIT,
+        }
 
     def unlinted(self, repository):
-        return repository.changed(repository.linted_commit(), repository.snapshot()) - {VERIFIED_COMMIT, LINTED_COMMIT}
+        return repository.changed(repository.linted_commit(), repository.snapshot()) - {
+            VERIFIED_COMMIT,
+            LINTED_COMMIT,
+        }
 
     def test_random_histories_report_exactly_the_files_that_differ_from_the_verified_commit(self):
         for seed in range(int(os.environ.get("TROUPE_SEEDS", "4"))):
@@ -76,7 +91,10 @@ class Changes(unittest.TestCase):
             files, verified, history = {"first.cpp": "first"}, {}, []
             committed = dict(files)
             for step in range(20):
-                action, name = choose.choice(["write", "write", "move", "commit", "verify"]), choose.choice(["a.cpp", "b b.h", "ü.py"])
+                action, name = (
+                    choose.choice(["write", "write", "move", "commit", "verify"]),
+                    choose.choice(["a.cpp", "b b.h", "ü.py"]),
+                )
                 history.append((action, name))
                 if action == "write":
                     files[name] = str(step)
@@ -89,9 +107,13 @@ class Changes(unittest.TestCase):
                     self.commit(repository)
                     committed = dict(files)
                 elif action == "verify":
-                    self.assertEqual(repository.record_verified(repository.snapshot()), files == committed, (seed, history))
+                    self.assertEqual(
+                        repository.record_verified(repository.snapshot()), files == committed, (seed, history)
+                    )
                     verified = dict(files) if files == committed else verified
-                expected = {name for name in files.keys() | verified.keys() if files.get(name) != verified.get(name)}
+                expected = {
+                    name for name in files.keys() | verified.keys() if files.get(name) != verified.get(name)
+                }
                 self.assertEqual(self.unverified(repository), expected, (seed, history))
             self.commit(repository)
             self.assertEqual(self.unverified(self.clone(repository)), expected, (seed, history))
@@ -135,7 +157,9 @@ class Changes(unittest.TestCase):
 
 class Components(unittest.TestCase):
     def test_every_header_that_the_compiler_read_is_a_known_dependency(self):
-        listing = subprocess.run(["ninja", "-C", BUILD, "-t", "deps"], capture_output=True, text=True, check=True).stdout
+        listing = subprocess.run(
+            ["ninja", "-C", BUILD, "-t", "deps"], capture_output=True, text=True, check=True
+        ).stdout
         batches = {frozenset(unit.sources) for unit in UNITS if unit.sources}
         compared = 0
         for block in listing.split("\n\n"):
@@ -143,15 +167,27 @@ class Components(unittest.TestCase):
             read = {os.path.relpath(BUILD / path.strip(), TOP) for path in paths} & FILES
             sources = frozenset(name for name in read if name.endswith(".cpp"))
             output = BUILD / title.split(":")[0]
-            if sources in batches and output.exists() and all((TOP / name).stat().st_mtime < output.stat().st_mtime for name in read):
+            if (
+                sources in batches
+                and output.exists()
+                and all((TOP / name).stat().st_mtime < output.stat().st_mtime for name in read)
+            ):
                 precompiled = ["core/codec/json_instances.h", "actors/troupe/troupe.h"]
-                overrides = ["tools/cmake/include/kj/string.h"]  # Cap'n Proto includes it. A change selects every component.
-                self.assertLessEqual(read, DEPENDENCIES.with_dependencies([*sources, *precompiled, *overrides]), title)
+                overrides = [
+                    "tools/cmake/include/kj/string.h"
+                ]  # Cap'n Proto includes it. A change selects every component.
+                self.assertLessEqual(
+                    read, DEPENDENCIES.with_dependencies([*sources, *precompiled, *overrides]), title
+                )
                 compared += 1
         self.assertGreater(compared, 0)
 
     def test_the_rules_name_existing_files_and_labels_and_reach_every_component(self):
-        labels = {label for suite in SUITES for label in suite.labels} | {"gpu", "python", "torch"}  # These are optional.
+        labels = {label for suite in SUITES for label in suite.labels} | {
+            "gpu",
+            "python",
+            "torch",
+        }  # These are optional.
         for prefix, selected in components.RULES.items():
             self.assertTrue(any(name.startswith(prefix) for name in FILES), prefix)
             self.assertLessEqual(set(selected.split()), labels, prefix)
@@ -159,12 +195,18 @@ class Components(unittest.TestCase):
 
     def test_every_source_of_the_product_selects_tests(self):
         for name in FILES:
-            if name.startswith(("core/", "gcs/", "runtime/", "actors/", "tools/troupe/")) and not name.endswith(".md"):
+            if name.startswith(
+                ("core/", "gcs/", "runtime/", "actors/", "tools/troupe/")
+            ) and not name.endswith(".md"):
                 self.assertNotEqual(components.components_of(name), frozenset(), name)
 
     def test_every_source_of_an_example_selects_the_tests_that_run_it(self):
-        sources = [name for unit in UNITS for name in unit.sources[:1] if name.startswith(("examples/", "docs/"))]
-        self.assertEqual([name for name in sources if affected_components({name}, UNITS, SUITES) == components.ALWAYS], [])
+        sources = [
+            name for unit in UNITS for name in unit.sources[:1] if name.startswith(("examples/", "docs/"))
+        ]
+        self.assertEqual(
+            [name for name in sources if affected_components({name}, UNITS, SUITES) == components.ALWAYS], []
+        )
 
     def test_a_change_selects_its_component_and_those_that_use_the_file(self):
         self.assertEqual(components_after("actors/sweep/storage/results.cpp"), {"lint", "sweep"})
@@ -175,37 +217,64 @@ class Components(unittest.TestCase):
         self.assertLessEqual({"sweep", "train"}, components_after("actors/troupe/sweep.h"))
         self.assertLessEqual({"data", "serve"}, components_after("tests/support/packages.py"))
         self.assertLessEqual({"dashboard", "serve", "shipping"}, components_after("tests/support/serving.py"))
-        self.assertLessEqual({"autoscaler", "gpu", "jobs", "security"}, components_after("tests/support/__init__.py"))
+        self.assertLessEqual(
+            {"autoscaler", "gpu", "jobs", "security"}, components_after("tests/support/__init__.py")
+        )
         self.assertEqual(components_after("tests/support/s3_server.py"), {"lint", "data", "train"})
         self.assertEqual(components_after("tests/support/pytorch/networks.py"), {"lint", "torch"})
         self.assertLessEqual({"gcs", "runtime", "jobs"}, components_after("core/protocol/jobs.capnp"))
 
     def test_a_deleted_source_selects_the_programs_that_it_was_part_of(self):
         choose = random.Random(0)
-        for unit in choose.sample([unit for unit in UNITS if unit.is_batch and unit.target.startswith("test_unit_")], 10):
+        for unit in choose.sample(
+            [unit for unit in UNITS if unit.is_batch and unit.target.startswith("test_unit_")], 10
+        ):
             deleted = choose.choice(unit.sources)
             rest = [dataclasses.replace(one, sources=tuple(set(one.sources) - {deleted})) for one in UNITS]
-            self.assertLessEqual(components_after(deleted), affected_components({deleted} | neighbors(deleted, rest), rest, SUITES), deleted)
+            self.assertLessEqual(
+                components_after(deleted),
+                affected_components({deleted} | neighbors(deleted, rest), rest, SUITES),
+                deleted,
+            )
 
     def test_a_build_file_regroups_only_the_targets_whose_batches_differ(self):
         first, second = "troupe_batch(one a FILES a/*)\n", "troupe_batch(one b\n  FILES *)\n"
         self.assertEqual(regrouped_targets(first + second, f"set(x y)\n{first}{second}"), set())
         self.assertEqual(regrouped_targets(first + second, second + first), {"one"})
-        self.assertEqual(regrouped_targets(first, first + "  troupe_batch(unit_${name} all FILES *)"), {"unit_*"})
+        self.assertEqual(
+            regrouped_targets(first, first + "  troupe_batch(unit_${name} all FILES *)"), {"unit_*"}
+        )
 
     def test_build_files_and_unknown_files_select_everything(self):
-        for name in ("CMakeLists.txt", "tools/cmake/troupe_options.cmake", "tests/unit/tests.cmake", "tests/run", "new/file.cpp"):
+        for name in (
+            "CMakeLists.txt",
+            "tools/cmake/troupe_options.cmake",
+            "tests/unit/tests.cmake",
+            "tests/run",
+            "new/file.cpp",
+        ):
             self.assertEqual(components_after(name), COMPONENTS, name)
 
 
 class Tiers(unittest.TestCase):
     def test_the_quick_tier_has_every_component_and_all_unit_tests(self):
         quick = suites_of("quick")
-        unregistered = {"package"} if SANITIZER else set()  # Its quick test is not registered in a build with a sanitizer.
+        unregistered = (
+            {"package"} if SANITIZER else set()
+        )  # Its quick test is not registered in a build with a sanitizer.
         self.assertEqual({suite.labels[0] for suite in quick} | unregistered, COMPONENTS)
         # A suite with a prefix repeats unit tests in another environment.
-        self.assertLessEqual({suite for suite in SUITES if suite.is_gtest and suite.needs[0].startswith("test_unit_") and not suite.name}, quick)
-        self.assertTrue(any(suite.needs[:1] == ("test_sim",) and suite.has_gtest("Sim/Seeds.Hold/0") for suite in quick))
+        self.assertLessEqual(
+            {
+                suite
+                for suite in SUITES
+                if suite.is_gtest and suite.needs[0].startswith("test_unit_") and not suite.name
+            },
+            quick,
+        )
+        self.assertTrue(
+            any(suite.needs[:1] == ("test_sim",) and suite.has_gtest("Sim/Seeds.Hold/0") for suite in quick)
+        )
 
     def test_the_two_steps_of_ci_run_every_test_but_the_slow_ones_once(self):
         quick, remaining = suites_of("quick"), suites_of("remaining", COMPONENTS)
@@ -220,7 +289,9 @@ class Tiers(unittest.TestCase):
 
     def test_a_change_of_the_foundations_affects_every_suite_in_ci(self):
         for name in FILES:
-            if name.startswith(("core/", "gcs/", "runtime/", "actors/api/", "tools/troupe/cluster/")) and not name.endswith(".md"):
+            if name.startswith(
+                ("core/", "gcs/", "runtime/", "actors/api/", "tools/troupe/cluster/")
+            ) and not name.endswith(".md"):
                 self.assertEqual(components_in_ci(name), COMPONENTS, name)
 
     def test_ci_runs_an_extended_script_after_it_changes(self):
@@ -230,7 +301,9 @@ class Tiers(unittest.TestCase):
                 self.assertIn(suite, suites_of("remaining", components_in_ci(script)), script)
 
     def test_ci_selects_the_users_of_a_changed_library(self):
-        self.assertLessEqual({"jobs", "workflow", "compatibility"}, components_in_ci("actors/jobs/queries.cpp"))
+        self.assertLessEqual(
+            {"jobs", "workflow", "compatibility"}, components_in_ci("actors/jobs/queries.cpp")
+        )
         self.assertIn("compatibility", components_in_ci("actors/python/troupe/__init__.py"))
         self.assertNotIn("gpu", components_in_ci("actors/sweep/storage/results.cpp"))
         self.assertEqual(components_in_ci("README.md"), {"lint"})
@@ -242,7 +315,12 @@ class Selection(unittest.TestCase):
         return {target for suite in suites for target in suite.needs}
 
     def test_the_sources_name_every_test_that_the_built_programs_list(self):
-        listed = {test.name: Path(test.command[0]).name for tests in read_tests(BUILD, SUITES).values() for test in tests if test.command}
+        listed = {
+            test.name: Path(test.command[0]).name
+            for tests in read_tests(BUILD, SUITES).values()
+            for test in tests
+            if test.command
+        }
         compared = 0
         for program in {suite.needs[0] for suite in SUITES if suite.is_gtest}:
             sources = [TOP / name for unit in UNITS if unit.target == program for name in unit.sources]
@@ -253,7 +331,11 @@ class Selection(unittest.TestCase):
             defined = gtest_names("".join(source.read_text() for source in sources))
             names = {prefix + name for prefix in prefixes for name in defined}
             for name in (name for name, owner in listed.items() if owner == program):
-                self.assertTrue(name.split("<")[0] in names or name.startswith(tuple(one for one in names if one[-1] == "/")), name)
+                self.assertTrue(
+                    name.split("<")[0] in names
+                    or name.startswith(tuple(one for one in names if one[-1] == "/")),
+                    name,
+                )
                 compared += 1
         self.assertGreater(compared, 0)
 
@@ -265,7 +347,9 @@ class Selection(unittest.TestCase):
 
     def test_only_known_options_reach_ctest(self):
         arguments = ["-j2", "-R", "x", "-V", "--repeat", "until-fail:3"]
-        self.assertEqual(tiers.parse_filters(arguments), (Filters("x"), ["-j", "2", "-V", "--repeat", "until-fail:3"]))
+        self.assertEqual(
+            tiers.parse_filters(arguments), (Filters("x"), ["-j", "2", "-V", "--repeat", "until-fail:3"])
+        )
         for word in ("--asna", "Lint.Layers", "-N", "--print-labels", "--output-junit=x"):
             with self.assertRaises(SystemExit), contextlib.redirect_stderr(io.StringIO()) as message:
                 tiers.parse_filters(["-R", "x", word])
@@ -276,15 +360,42 @@ class Selection(unittest.TestCase):
         labels = sorted({label for suite in scripts for label in suite.labels})
         for seed in range(int(os.environ.get("TROUPE_SEEDS", "4"))):
             choose = random.Random(seed)
-            filters = Filters(choose.choice([None, "s$", r"\.[a-m]"]), choose.choice([None, "^J"]), [], choose.sample(labels, 2))
+            filters = Filters(
+                choose.choice([None, "s$", r"\.[a-m]"]),
+                choose.choice([None, "^J"]),
+                [],
+                choose.sample(labels, 2),
+            )
             filters.require_one_of(choose.sample(labels, 12))
-            options = ["-R", filters.name or ".", "-E", filters.excluded_name or "^$", "-L", *filters.labels, "-LE", "|".join(filters.excluded_labels)]
-            listing = subprocess.run(["ctest", "--test-dir", BUILD, "-N", *options], capture_output=True, text=True).stdout
+            options = [
+                "-R",
+                filters.name or ".",
+                "-E",
+                filters.excluded_name or "^$",
+                "-L",
+                *filters.labels,
+                "-LE",
+                "|".join(filters.excluded_labels),
+            ]
+            listing = subprocess.run(
+                ["ctest", "--test-dir", BUILD, "-N", *options], capture_output=True, text=True
+            ).stdout
             expected = {suite.name for suite in scripts if f": {suite.name}\n" in listing}
-            self.assertEqual({suite.name for suite in select_suites(scripts, filters, lambda suite: [suite.name])}, expected, filters)
+            self.assertEqual(
+                {suite.name for suite in select_suites(scripts, filters, lambda suite: [suite.name])},
+                expected,
+                filters,
+            )
 
     def test_the_verdict_names_every_test_that_did_not_run(self):
-        labels = {"A.one": "a", "A.two": "a", "B.one": "b", "C.one": "c slow", "D.one": "d", "D.two": "d extended"}
+        labels = {
+            "A.one": "a",
+            "A.two": "a",
+            "B.one": "b",
+            "C.one": "c slow",
+            "D.one": "d",
+            "D.two": "d extended",
+        }
         tests = [Test(name, tuple(text.split())) for name, text in labels.items()]
         ran = [results.Result("A.one"), results.Result("D.one", is_skipped=True)]
         expected = ["the tests of b", "some tests of a", "extended tests of d", "the slow tests C.one"]

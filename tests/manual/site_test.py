@@ -26,7 +26,11 @@ class Site(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.site = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        subprocess.run(["/usr/bin/python3", "-B", "-m", "manual.site", "troupe", cls.site], cwd=TOP / "tools/lib", check=True)
+        subprocess.run(
+            ["/usr/bin/python3", "-B", "-m", "manual.site", "troupe", cls.site],
+            cwd=TOP / "tools/lib",
+            check=True,
+        )
         cls.browser = cls.enterClassContext(start_chromium())
 
     def text_of(self, page):
@@ -34,12 +38,20 @@ class Site(unittest.TestCase):
         return self.browser.find_element("tag name", "article").text
 
     def test_search_finds_guides_declarations_and_options(self):
-        for words, page in {"hyperband": "guides/sweeps.html", "CudaStreamGuard": "api/device.html", "standby": "cli/head.html",
-                            "qloguniform": "python/troupe.tune.html"}.items():
+        for words, page in {
+            "hyperband": "guides/sweeps.html",
+            "CudaStreamGuard": "api/device.html",
+            "standby": "cli/head.html",
+            "qloguniform": "python/troupe.tune.html",
+        }.items():
             with self.subTest(words):
                 self.text_of("index.html")
                 self.browser.find_element("name", "query").send_keys(words)
-                WebDriverWait(self.browser, 120).until(lambda browser, page=page: browser.find_elements("css selector", f".md-search-result a[href*='{page}']"))
+                WebDriverWait(self.browser, 120).until(
+                    lambda browser, page=page: browser.find_elements(
+                        "css selector", f".md-search-result a[href*='{page}']"
+                    )
+                )
 
     def test_the_api_has_comments_and_no_private_members(self):
         text = self.text_of("reference/api/options.html")
@@ -49,7 +61,10 @@ class Site(unittest.TestCase):
         self.assertIn("class Tensor", self.text_of("reference/api/tensor.html"))
 
     def test_the_command_reference_has_nested_commands(self):
-        self.assertRegex(self.text_of("reference/cli/job.html"), r"(?s)troupe job submit.*--upload-workdir.*troupe job wait")
+        self.assertRegex(
+            self.text_of("reference/cli/job.html"),
+            r"(?s)troupe job submit.*--upload-workdir.*troupe job wait",
+        )
 
     def test_the_python_api_has_signatures_and_no_internal_names(self):
         text = self.text_of("reference/python/troupe.html")
@@ -64,7 +79,9 @@ class Site(unittest.TestCase):
 
     def test_a_tab_switches_an_example_to_python(self):
         self.assertNotIn("class Statistics:", self.text_of("concepts/actors.html"))
-        self.browser.execute_script("arguments[0].click()", self.browser.find_element("xpath", "//article//label[text()='Python']"))
+        self.browser.execute_script(
+            "arguments[0].click()", self.browser.find_element("xpath", "//article//label[text()='Python']")
+        )
         self.assertIn("class Statistics:", self.browser.find_element("tag name", "article").text)
 
 
@@ -96,7 +113,12 @@ class PythonReference(unittest.TestCase):
             reference = python_api.Reference(python_source.Package(Path(directory)))
             pages = reference.pages()
         self.assertEqual((list(pages), reference.undocumented), (["pack", "pack.more"], ["pack.Shape.area"]))
-        for text in ("def shape(a, /, b: int = 2, *, c=None, **d) -> Shape", "class Shape(size: int = 1)", "```python\nShape(1)\n```", "pack.md#shape)"):
+        for text in (
+            "def shape(a, /, b: int = 2, *, c=None, **d) -> Shape",
+            "class Shape(size: int = 1)",
+            "```python\nShape(1)\n```",
+            "pack.md#shape)",
+        ):
             self.assertIn(text, pages["pack"])
         self.assertNotIn("hidden", pages["pack"])
         self.assertIn("pack.md#shape_1)", pages["pack.more"])
@@ -107,7 +129,13 @@ class Tutorial(unittest.TestCase):
         page = (TOP / "docs/end-to-end.md").read_text()
         files = dict(re.findall(r"(?s)<!-- file: (\S+) -->\n```\w*\n(.*?)```", page))
         files["digits.py"] = "\n".join(re.findall(r"(?ms)^```python\n(.*?)^```", page))
-        self.assertEqual(files, {name: (TOP / "examples/end_to_end" / name).read_text() for name in ("CMakeLists.txt", "augmenter.cpp", "digits.py")})
+        self.assertEqual(
+            files,
+            {
+                name: (TOP / "examples/end_to_end" / name).read_text()
+                for name in ("CMakeLists.txt", "augmenter.cpp", "digits.py")
+            },
+        )
         self.assertLess(files["digits.py"].count("\n"), 100)
 
 
@@ -115,10 +143,16 @@ class Links(unittest.TestCase):
     def test_broken_links_and_remote_resources_are_found(self):
         with tempfile.TemporaryDirectory() as directory:
             targets = ("#here", "#gone", "a.html#here", "b.html", "https://example.com")
-            Path(directory, "a.html").write_text('<p id="here"><img src="//example.com/x">' + "".join(f'<a href="{to}">' for to in targets))
+            Path(directory, "a.html").write_text(
+                '<p id="here"><img src="//example.com/x">' + "".join(f'<a href="{to}">' for to in targets)
+            )
             self.assertEqual(
                 list(links.faults(Path(directory))),
-                ["a.html: the link to #gone is broken", "a.html: the link to b.html is broken", "a.html loads //example.com/x from the network"],
+                [
+                    "a.html: the link to #gone is broken",
+                    "a.html: the link to b.html is broken",
+                    "a.html loads //example.com/x from the network",
+                ],
             )
 
 

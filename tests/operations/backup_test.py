@@ -30,7 +30,9 @@ class BackupCase(ClusterCase):
         return self.call("troupe", *arguments, **settings)
 
     def submit(self, *arguments, **settings):
-        return json.loads(self.troupe("job", "submit", "--json", *arguments, **settings).splitlines()[-1])["job"]
+        return json.loads(self.troupe("job", "submit", "--json", *arguments, **settings).splitlines()[-1])[
+            "job"
+        ]
 
     def jobs(self):
         return [json.loads(line)["job"] for line in self.troupe("job", "list", "--json").splitlines()]
@@ -49,28 +51,45 @@ class BackupCase(ClusterCase):
 
 class WholeCluster(BackupCase):
     def as_user(self, name):
-        return {"TROUPE_HOME": str(self.directory / name), "TROUPE_TOKEN": self.tokens[name], "TROUPE_HEAD": self.head.address}
+        return {
+            "TROUPE_HOME": str(self.directory / name),
+            "TROUPE_TOKEN": self.tokens[name],
+            "TROUPE_HEAD": self.head.address,
+        }
 
     def add_node(self, name):
         """The node shares no files with the head."""
-        variables = {"TROUPE_HOME": str(self.directory / name), "TROUPE_TOKEN": (self.home / "token").read_text(), "TROUPE_HEAD": self.head.address}
+        variables = {
+            "TROUPE_HOME": str(self.directory / name),
+            "TROUPE_TOKEN": (self.home / "token").read_text(),
+            "TROUPE_HEAD": self.head.address,
+        }
         return self.start_node("--name", "n1", "--users-dir", self.directory / f"{name}-users", **variables)
 
     def listings(self):
         commands = (("user", "list"), ("queue", "list"), ("model", "list"))
         queue_keys = ("queue", "weight", "limit")
-        users, queues, models = ([json.loads(line) for line in self.troupe(*command, "--json").splitlines()] for command in commands)
+        users, queues, models = (
+            [json.loads(line) for line in self.troupe(*command, "--json").splitlines()]
+            for command in commands
+        )
         return users, [[queue.get(key) for key in queue_keys] for queue in queues], models, self.jobs()
 
     def test_nothing_is_missing(self):
         self.start_head("--tls")
         node = self.add_node("old-node")
-        for name, text in {"model/model.py": MODEL, "code/job.sh": "echo the upload ran", "queues.yaml": "queues: {default: {}, lab: {weight: 3}}"}.items():
+        for name, text in {
+            "model/model.py": MODEL,
+            "code/job.sh": "echo the upload ran",
+            "queues.yaml": "queues: {default: {}, lab: {weight: 3}}",
+        }.items():
             (self.work / name).parent.mkdir(exist_ok=True)
             (self.work / name).write_text(text)
         (self.work / "model/weights").write_bytes(os.urandom(3_000_000))
         self.troupe("model", "push", "echo", "model")
-        address = json.loads(self.troupe("serve", "deploy", "echo", "--port", "0", "--json"))["address"].replace("/v2/models", "")
+        address = json.loads(self.troupe("serve", "deploy", "echo", "--port", "0", "--json"))[
+            "address"
+        ].replace("/v2/models", "")
         program = shutil.copy(shutil.which("bank_1"), self.directory / "bank")
         client = Client(self, 1, program)
         account = self.value(client, "open", 0, "account", "store", 0, -1)
@@ -78,7 +97,10 @@ class WholeCluster(BackupCase):
         balance = self.value(client, "state", account)
         self.value(client, "open", 0, "local", "node", 0, -1)
         self.stop_process(client.process)
-        self.tokens = {name: self.troupe("user", "add", name, "--account", uid).splitlines()[0] for name, uid in (("alice", 61401), ("bob", 61402))}
+        self.tokens = {
+            name: self.troupe("user", "add", name, "--account", uid).splitlines()[0]
+            for name, uid in (("alice", 61401), ("bob", 61402))
+        }
         self.troupe("user", "revoke", "bob")
         self.troupe("queue", "set", "queues.yaml")
         finished = self.submit("--", "echo", "before the backup")
@@ -87,7 +109,9 @@ class WholeCluster(BackupCase):
         queued = [self.submit(*upload), self.submit(*upload, **self.as_user("alice"))]
         before, audit = self.listings(), self.troupe("audit", "--json")
 
-        self.assertIn("permission denied", self.troupe("backup", self.file, status=1, **self.as_user("alice")))
+        self.assertIn(
+            "permission denied", self.troupe("backup", self.file, status=1, **self.as_user("alice"))
+        )
         output = self.troupe("backup", self.file)
         self.assertRegex(output, r"(?s)does not contain.*journals are files.*: local;.*S3")
         self.assertEqual(stat.S_IMODE(self.file.stat().st_mode), 0o600)
@@ -104,13 +128,17 @@ class WholeCluster(BackupCase):
         self.assertIn("revoked since then", self.troupe("restore", self.file))
         self.start_head("--tls")
         for report in (self.head.output(), self.troupe("events"), self.troupe("status")):
-            self.assertRegex(report, r"(?s)restored from a backup of \d{4}-.*revoked since then.*may run again")
+            self.assertRegex(
+                report, r"(?s)restored from a backup of \d{4}-.*revoked since then.*may run again"
+            )
         self.assertEqual(self.listings(), before)
         self.assertTrue(self.troupe("audit", "--json").startswith(audit))
         self.troupe("status", status=1, **self.as_user("bob"))
         self.assertIn("before the backup", self.troupe("job", "logs", finished))
         self.add_node("new-node")
-        self.assertGreater(next(node["node"] for node in self.listed("nodes") if node["alive"]), old_node + 1000)
+        self.assertGreater(
+            next(node["node"] for node in self.listed("nodes") if node["alive"]), old_node + 1000
+        )
         self.assertGreater(self.submit("--", "true", **self.as_user("alice")), later + 1000)
         self.troupe("job", "release", *queued)
         self.troupe("job", "wait", *queued)
@@ -133,10 +161,15 @@ class Restores(BackupCase):
         self.move_to_empty_host()
         whole = self.file.read_bytes()
         positions = [*range(0, len(whole), len(whole) // 15), len(whole) - 73, len(whole) - 1]
-        damaged = [whole[:end] for end in positions] + [whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1 :] for at in positions]
+        damaged = [whole[:end] for end in positions] + [
+            whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1 :] for at in positions
+        ]
         for content in (*damaged, whole + b"x", whole.replace(b"backup 1", b"backup 2", 1)):
             self.file.write_bytes(content)
-            self.assertRegex(self.troupe("restore", self.file, status=1), "is damaged|is not a file of|other than version 1")
+            self.assertRegex(
+                self.troupe("restore", self.file, status=1),
+                "is damaged|is not a file of|other than version 1",
+            )
         self.assertEqual([path.name for path in self.home.rglob("*") if path.is_file()], ["lock"])
 
     def test_state_is_replaced_only_on_request_and_ids_are_never_reused(self):
@@ -167,7 +200,10 @@ class Restores(BackupCase):
     def test_an_external_redis_has_every_table_restored(self):
         def start_redis():
             port = free_port()
-            wait_for_output(self.start("redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "", LC_ALL="C"), "Ready to accept")
+            wait_for_output(
+                self.start("redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "", LC_ALL="C"),
+                "Ready to accept",
+            )
             return f"redis://127.0.0.1:{port}/2"
 
         old, new = start_redis(), start_redis()
@@ -175,7 +211,9 @@ class Restores(BackupCase):
         self.call("redis-cli", "-u", new, "set", "unrelated", "kept")
         job = self.back_up_one_job("--redis", old)
         other = {"TROUPE_HOME": str(self.directory / "other")}
-        self.assertIn("a head is using", self.troupe("restore", "--force", "--redis", old, self.file, status=1, **other))
+        self.assertIn(
+            "a head is using", self.troupe("restore", "--force", "--redis", old, self.file, status=1, **other)
+        )
         self.stop_head(self.head)
         self.move_to_empty_host()
         self.troupe("restore", "--redis", new, self.file)

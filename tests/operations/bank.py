@@ -21,7 +21,11 @@ class Reply:
     @staticmethod
     def parse(text):
         status, _, rest = text.partition(":")
-        return Reply([int(value) for value in rest.split(",")]) if status == "ok" else Reply(None, *rest.split(":", 1))
+        return (
+            Reply([int(value) for value in rest.split(",")])
+            if status == "ok"
+            else Reply(None, *rest.split(":", 1))
+        )
 
 
 class Client:

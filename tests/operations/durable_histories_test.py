@@ -109,12 +109,16 @@ class History:
         except Violation as violation:
             self.violations.append(str(violation))
         actors = [actor for account in self.accounts for actor in (account.id, account.owner) if actor]
-        concurrent.futures.wait([*self.reopening, *(self.test.clients[1].send("kill", actor) for actor in actors)], 10)
+        concurrent.futures.wait(
+            [*self.reopening, *(self.test.clients[1].send("kill", actor) for actor in actors)], 10
+        )
         return self
 
     def draw_call(self, account):
         self.call_count += 1
-        method = self.random.choices(["pay", "tell", "refuse", *TRANSFERS, *CRASHES], [12, 8, 2, 6, 6, 6, 0.5, 0.2])[0]
+        method = self.random.choices(
+            ["pay", "tell", "refuse", *TRANSFERS, *CRASHES], [12, 8, 2, 6, 6, 6, 0.5, 0.2]
+        )[0]
         receivers = [other for other in self.accounts if other is not account or method != "send_and_wait"]
         return Call(method, self.call_count, self.random.randint(1, 20), self.random.choice(receivers))
 
@@ -122,15 +126,26 @@ class History:
         """Sends some calls to one account, while something happens to it or to another."""
         account = self.random.choice(self.accounts)
         calls = [self.draw_call(account) for _ in range(self.random.randint(1, 8))]
-        event = self.random.choice(["nothing", "kill", "kill", "kill the owner", "upgrade", "upgrade", "bad upgrade"])
+        event = self.random.choice(
+            ["nothing", "kill", "kill", "kill the owner", "upgrade", "upgrade", "bad upgrade"]
+        )
         victim = self.random.choice(self.accounts[:2] if "upgrade" in event else self.accounts)
         victim = self.accounts[2] if event == "kill the owner" else victim
-        client, delay = self.test.clients[self.random.choice([1, 2])], self.random.choice([0, 0.002, 0.02, 0.1])
-        self.steps.append(f"{account.settings}: {' '.join(call.method for call in calls)}; {event}: {victim.settings}")
+        client, delay = (
+            self.test.clients[self.random.choice([1, 2])],
+            self.random.choice([0, 0.002, 0.02, 0.1]),
+        )
+        self.steps.append(
+            f"{account.settings}: {' '.join(call.method for call in calls)}; {event}: {victim.settings}"
+        )
 
         epoch, builds = self.test.node_epoch, {account.build}
         self.open(account)
-        pid = self.ask("owner_process", victim.owner)[0] if event == "kill the owner" else self.ask("process", victim.id)[1]
+        pid = (
+            self.ask("owner_process", victim.owner)[0]
+            if event == "kill the owner"
+            else self.ask("process", victim.id)[1]
+        )
         words = [word for call in calls for word in (*call[:3], call.receiver.id)]
         replies = client.send("calls", account.id, *words)
         time.sleep(delay)
@@ -139,13 +154,19 @@ class History:
         elif "upgrade" in event:
             crashes = victim is account and any(call.method in CRASHES for call in calls)
             build = BAD_BUILD if event == "bad upgrade" else 3 - victim.build
-            self.upgrade(victim, build, lambda: victim.has_restart_limit or crashes or self.test.lost_node_since(epoch))
+            self.upgrade(
+                victim, build, lambda: victim.has_restart_limit or crashes or self.test.lost_node_since(epoch)
+            )
         *replies, _ = self.wait(replies)
         if event == "kill the owner":
             self.test.wait_for_exit(pid)
             self.ask("owner_process", victim.owner)
         self.open(victim)
-        may_fail = account.has_restart_limit or self.test.lost_node_since(epoch) or (event, victim) == ("kill the owner", account)
+        may_fail = (
+            account.has_restart_limit
+            or self.test.lost_node_since(epoch)
+            or (event, victim) == ("kill the owner", account)
+        )
         self.check_calls(account, calls, replies, builds | {account.build}, may_fail)
 
     def upgrade(self, account, build, may_fail):
@@ -177,13 +198,17 @@ class History:
                 balance = account.pay(call, fees[call.id])
                 is_equal = not is_acknowledged or reply.values == [balance] or f": {balance}" in reply.message
                 if not is_equal or fees[call.id] not in map(FEES.get, builds):
-                    raise Violation(f"acknowledged state has changed: {call[:3]} gave {reply}, and now gives {balance}")
+                    raise Violation(
+                        f"acknowledged state has changed: {call[:3]} gave {reply}, and now gives {balance}"
+                    )
             elif is_acknowledged or not may_fail:
                 raise Violation(f"{call[:3]} with the reply {reply} was lost")
             if reply is not None and not is_acknowledged and not may_fail and call.method not in CRASHES:
                 raise Violation(f"{call[:3]} has failed: {reply.message}")
         if state[:2] != (account.balance, account.log):
-            raise Violation(f"the state is {state}, and the plain object has {account.balance} and {account.log}")
+            raise Violation(
+                f"the state is {state}, and the plain object has {account.balance} and {account.log}"
+            )
 
     def check_final_state(self, account):
         """Transfers arrive after they are acknowledged."""

@@ -47,14 +47,21 @@ class BankCase(ClusterCase):
         os.kill(self.process(account)[1], signal.SIGKILL)
 
     def states(self):
-        return {row["name"]: row["state"] for row in json.loads(self.call("troupe", "durable", "list", "--json"))}
+        return {
+            row["name"]: row["state"] for row in json.loads(self.call("troupe", "durable", "list", "--json"))
+        }
 
     def wait_for_state(self, state, name="account"):
         wait_until(lambda: self.states().get(name) == state, lambda: str(self.states()))
 
     def wait_for_method(self, method):
         """`troupe stack` fails while the actor is starting."""
-        wait_until(lambda: f"Account::{method}" in self.start("troupe", "stack", "account", stdout=subprocess.PIPE, text=True).stdout.read())
+        wait_until(
+            lambda: (
+                f"Account::{method}"
+                in self.start("troupe", "stack", "account", stdout=subprocess.PIPE, text=True).stdout.read()
+            )
+        )
 
     def journals(self):
         return list((self.directory / "home").glob("**/journals/*/*-*/journal"))
@@ -84,7 +91,9 @@ class Upgrades(BankCase):
         first.process.wait(self.timeout)
         program.unlink()
         shutil.copy(shutil.which("bank_3", path=self.env["PATH"]), program)
-        self.assertIn("keeps its previous build", self.reply(Client(self, 3, program), "take_over", account).message)
+        self.assertIn(
+            "keeps its previous build", self.reply(Client(self, 3, program), "take_over", account).message
+        )
         self.assertEqual(self.pay(account), 978)
         self.kill_process(account)
         self.assertEqual(self.pay(account), 967)
@@ -93,7 +102,9 @@ class Upgrades(BankCase):
         account = self.open()
         self.value(self.old, "calls", account, "pay", 1, 10, 0, "break_save", 0, 0, 0)
         before = self.process(account)
-        self.assertRegex(self.reply(self.new, "take_over", account).message, "could not save.*build 1 cannot save this")
+        self.assertRegex(
+            self.reply(self.new, "take_over", account).message, "could not save.*build 1 cannot save this"
+        )
         self.assertEqual((self.balance(account), self.process(account)), (989, before))
         self.value(self.new, "take_over_replaying", account)
         self.kill_process(account)
@@ -148,7 +159,9 @@ class StoppedActors(BankCase):
         self.assertEqual(self.reply(self.new, "state", account).kind, "actor died")
         self.kill_head()
         self.start_head("--port", self.head.address.rpartition(":")[2])
-        self.assertIn("troupe durable resume", self.call("troupe", "durable", "export", "account", "file", status=1))
+        self.assertIn(
+            "troupe durable resume", self.call("troupe", "durable", "export", "account", "file", status=1)
+        )
         self.call("troupe", "durable", "resume", "account")
         self.assertEqual(self.balance(account), 989)
 
@@ -234,9 +247,15 @@ class Exports(BankCase):
         self.open()
         self.call("troupe", "durable", "export", "account", "saved")
         saved = (self.work / "saved").read_bytes()
-        for content, cause in {b"": "was not written by", saved[:-1]: "is truncated", saved[:-1] + b"x": "is corrupt"}.items():
+        for content, cause in {
+            b"": "was not written by",
+            saved[:-1]: "is truncated",
+            saved[:-1] + b"x": "is corrupt",
+        }.items():
             (self.work / "bad").write_bytes(content)
-            self.assertIn(f"bad {cause}", self.call("troupe", "durable", "restore", "account", "bad", status=1))
+            self.assertIn(
+                f"bad {cause}", self.call("troupe", "durable", "restore", "account", "bad", status=1)
+            )
         other = self.open("other", client=Client(self, 3))
         said = self.call("troupe", "durable", "restore", "other", "saved", status=1)
         self.assertRegex(said, "keeps its previous state.*build 3 cannot load this")

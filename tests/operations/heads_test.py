@@ -46,7 +46,12 @@ class Heads(ClusterCase):
         self.start_node("--head", new.address)
         both = f"{old.address},{new.address}"
         # On a busy machine one head may respond too late to be compared.
-        wait_until(lambda: f"using {new.address} (1 nodes) and ignoring {old.address}" in self.call("troupe", "status", "--head", both))
+        wait_until(
+            lambda: (
+                f"using {new.address} (1 nodes) and ignoring {old.address}"
+                in self.call("troupe", "status", "--head", both)
+            )
+        )
 
     def test_the_logs_of_an_exited_actor_are_found_by_its_name(self) -> None:
         self.start_head()

@@ -25,15 +25,29 @@ class Nodes(ClusterCase):
         (self.directory / "echo").mkdir()
         (self.directory / "echo/model.py").write_text("def handle(model, request): return 'here'")
         self.call("troupe", "model", "push", "echo", "echo")
-        self.call("troupe", "serve", "deploy", "echo", "--port", "0", PATH=self.env["PATH"].replace(":", ":/usr/bin:", 1))
+        self.call(
+            "troupe",
+            "serve",
+            "deploy",
+            "echo",
+            "--port",
+            "0",
+            PATH=self.env["PATH"].replace(":", ":/usr/bin:", 1),
+        )
 
     def test_all_processes_may_open_many_files(self) -> None:
         hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-        for command, ready in (("troupe head", "listening"), ("troupe node --object-memory 0", "joined"),
-                               ("watched talker", "ready"), ("troupe logs -f talker", "said")):
+        for command, ready in (
+            ("troupe head", "listening"),
+            ("troupe node --object-memory 0", "joined"),
+            ("watched talker", "ready"),
+            ("troupe logs -f talker", "said"),
+        ):
             process = self.start("sh", "-c", f"ulimit -Sn 200; exec {command}")
             wait_for_output(process, ready)
-            self.assertEqual(resource.prlimit(process.pid, resource.RLIMIT_NOFILE)[0], min(hard, 65536), command)
+            self.assertEqual(
+                resource.prlimit(process.pid, resource.RLIMIT_NOFILE)[0], min(hard, 65536), command
+            )
 
     @unittest.skipIf(os.environ.get("TROUPE_SANITIZE"), "sanitizers need terabytes of addresses")
     def test_too_little_address_space_names_the_option(self) -> None:
@@ -43,8 +57,18 @@ class Nodes(ClusterCase):
 
     def test_gpus_are_counted_as_cuda_does(self) -> None:
         self.start_head()
-        cases = [("whole", "-1", 0), ("whole", "", 0), ("whole", "NoDevFiles", 0), ("whole", "1,-1,0", 1), ("whole", "0,7", 1),
-                 ("whole", "GPU-85,0", 2), ("whole", "GPU-9,0", 0), ("whole", "1,GPU-85", 1), ("cut", "0,1", 3), ("cut", "MIG-102", 1)]
+        cases = [
+            ("whole", "-1", 0),
+            ("whole", "", 0),
+            ("whole", "NoDevFiles", 0),
+            ("whole", "1,-1,0", 1),
+            ("whole", "0,7", 1),
+            ("whole", "GPU-85,0", 2),
+            ("whole", "GPU-9,0", 0),
+            ("whole", "1,GPU-85", 1),
+            ("cut", "0,1", 3),
+            ("cut", "MIG-102", 1),
+        ]
         for cards, visible, count in cases:
             self.start_node(LD_LIBRARY_PATH=NVML, FAKE_NVML_CARDS=cards, CUDA_VISIBLE_DEVICES=visible)
             self.assertEqual(self.listed("nodes")[-1]["total"].get("gpu", 0), count, visible)
@@ -52,7 +76,9 @@ class Nodes(ClusterCase):
     def test_mig_instances_are_assigned_by_name(self) -> None:
         self.start_head()
         node = self.start_node(LD_LIBRARY_PATH=NVML, FAKE_NVML_CARDS="cut")
-        output = self.call("troupe", "job", "submit", "--wait", "--gpus", "3", "--", "printenv", "CUDA_VISIBLE_DEVICES")
+        output = self.call(
+            "troupe", "job", "submit", "--wait", "--gpus", "3", "--", "printenv", "CUDA_VISIBLE_DEVICES"
+        )
         self.assertIn("GPU-0-f,MIG-101-f,MIG-102-f", output)
         self.assertIn("MIG instance", output + node.output())
 

@@ -64,7 +64,9 @@ class RoundsCase(ClusterCase):
         faults = draw.sample(faults, len(faults))
         with concurrent.futures.ThreadPoolExecutor(len(seeds)) as pool:
             running = [pool.submit(history_class(self, seed).run) for seed in seeds]
-            for fault, step in zip(faults, sorted(draw.sample(range(STEPS * len(seeds)), len(faults))), strict=True):
+            for fault, step in zip(
+                faults, sorted(draw.sample(range(STEPS * len(seeds)), len(faults))), strict=True
+            ):
                 while self.finished_steps < step and concurrent.futures.wait(running, 0.01).not_done:
                     pass
                 fault(draw.choice(list(self.nodes)))
@@ -76,7 +78,9 @@ class RoundsCase(ClusterCase):
             seeds = range(first, min(first + ROUND, LAST_SEED + 1))
             for history in self.run_round(seeds, history_class, faults):
                 failed.append(history.seed)
-                print(f"seed {history.seed}:", *history.steps, *history.violations, sep="\n  ", file=sys.stderr)
+                print(
+                    f"seed {history.seed}:", *history.steps, *history.violations, sep="\n  ", file=sys.stderr
+                )
             print(f"{seeds[-1] - FIRST_SEED + 1} seeds, {len(failed)} failed", file=sys.stderr)
         self.call("troupe", "down", "--forget")
         self.assertEqual(failed, [])

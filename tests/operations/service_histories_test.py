@@ -87,7 +87,17 @@ class History:
         opening = self.random.choice([0, 500])
         journals = ["node", "node", "store", self.test.directory]
         isolations = ["light", "light", "light", "process"]
-        settings = {build: (name, self.random.choice(journals), self.random.choice(isolations), partitions, opening, 0) for build in (1, 2)}
+        settings = {
+            build: (
+                name,
+                self.random.choice(journals),
+                self.random.choice(isolations),
+                partitions,
+                opening,
+                0,
+            )
+            for build in (1, 2)
+        }
         service = Service(settings)
         service.id = self.ask("open", *settings[1])[0]
         self.services.append(service)
@@ -105,12 +115,19 @@ class History:
         except Violation as violation:
             self.violations.append(str(violation))
         children = [child.address[0] for wallet in self.wallets for child in wallet.children]
-        concurrent.futures.wait([self.send("kill", actor, "-") for actor in (*children, *(one.id for one in self.services))], 10)
+        concurrent.futures.wait(
+            [self.send("kill", actor, "-") for actor in (*children, *(one.id for one in self.services))], 10
+        )
         return self
 
     def draw_call(self, wallet):
         self.call_count += 1
-        weights = {"credit": 2, "transfer": 6, "open_child": 1.5 * (len(self.wallets) < 8), "transfer_and_wait": 6 * bool(wallet.children)}
+        weights = {
+            "credit": 2,
+            "transfer": 6,
+            "open_child": 1.5 * (len(self.wallets) < 8),
+            "transfer_and_wait": 6 * bool(wallet.children),
+        }
         weights |= {"transfer_later": 3, "draw": 2} if HAS_KEYS else {}
         method = self.random.choices(list(weights), list(weights.values()))[0]
         receivers = wallet.children if method == "transfer_and_wait" else self.wallets
@@ -127,10 +144,15 @@ class History:
         calls = [self.draw_call(wallet) for _ in range(self.random.randint(1, 6))]
         event = self.random.choice(["nothing", "restart", "kill", "change the build", "change the build"])
         victim = self.random.choice([wallet, self.random.choice(self.wallets)])
-        self.steps.append(f"{wallet.address}: {' '.join(call.method for call in calls)}; {event}: {victim.address} {victim.service}")
+        self.steps.append(
+            f"{wallet.address}: {' '.join(call.method for call in calls)}; {event}: {victim.address} {victim.service}"
+        )
 
         epoch = self.test.node_epoch
-        has_own_process = victim.service.settings[victim.service.build][2] == "process" and victim.address[0] == victim.service.id
+        has_own_process = (
+            victim.service.settings[victim.service.build][2] == "process"
+            and victim.address[0] == victim.service.id
+        )
         pid = self.ask("process", *victim.address)[1] if event == "kill" and has_own_process else 0
         words = [word for call in calls for word in self.words_of(call)]
         replies = self.send("calls", *wallet.address, *words, build=self.random.choice([1, 2]))
@@ -196,7 +218,9 @@ class History:
         for wallet in self.wallets:
             while (state := self.read(wallet)) != wallet.state:
                 if not state.received.items() <= wallet.received.items() or time.monotonic() > deadline:
-                    raise Violation(f"money is not conserved: the final state is {state}, and the plain object is {wallet}")
+                    raise Violation(
+                        f"money is not conserved: the final state is {state}, and the plain object is {wallet}"
+                    )
                 time.sleep(0.05)
 
 
@@ -214,7 +238,11 @@ class Histories(RoundsCase):
         self.nodes[name].send_signal(signal.SIGSTOP)
         self.wait_for_loss(name)
         steps = self.finished_steps
-        wait_until(lambda deadline=time.monotonic() + 0.5: self.finished_steps > steps + 10 or time.monotonic() > deadline)
+        wait_until(
+            lambda deadline=time.monotonic() + 0.5: (
+                self.finished_steps > steps + 10 or time.monotonic() > deadline
+            )
+        )
         self.node_epoch -= 1
         self.restart_node(name)
 
@@ -227,7 +255,13 @@ class Histories(RoundsCase):
 
     def test_money_is_conserved_and_replies_equal_those_of_plain_objects(self):
         self.clients = {build: Client(self, build, f"wallets_{build}") for build in (1, 2)}
-        faults = [self.restart_head, self.restart_node, self.kill_light_worker, self.cut_off_node, self.drain_and_wipe_node]
+        faults = [
+            self.restart_head,
+            self.restart_node,
+            self.kill_light_worker,
+            self.cut_off_node,
+            self.drain_and_wipe_node,
+        ]
         self.check_histories(History, faults if HAS_KEYS else [])
 
 

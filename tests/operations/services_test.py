@@ -80,7 +80,11 @@ class EvolvingTypes(WalletCase):
         self.wait_for_receipts(payee, {1: 10})
         self.values(self.old, "kill", *payee)
         self.ask(payer, "transfer", 2, 10, payee)
-        for event in (lambda: None, lambda: self.crash(payer), lambda: self.call("troupe", "durable", "retry", "payer")):
+        for event in (
+            lambda: None,
+            lambda: self.crash(payer),
+            lambda: self.call("troupe", "durable", "retry", "payer"),
+        ):
             event()
             self.received(payer)
             wait_until(lambda: self.row("payer")["kept_messages"] == 1)
@@ -100,7 +104,10 @@ class EvolvingTypes(WalletCase):
     def test_a_rollback_drops_fields_only_with_consent(self):
         wallet = self.open("wallet", opening=500, client=self.new)
         self.ask(wallet, "transfer", 1, 10, wallet)
-        self.assertRegex(self.reply(self.old, "take_over", *settings("wallet", opening=500)).message, "audits.*discard_unread_state")
+        self.assertRegex(
+            self.reply(self.old, "take_over", *settings("wallet", opening=500)).message,
+            "audits.*discard_unread_state",
+        )
         self.assertEqual(self.build_of(wallet), 2)
         self.values(self.old, "roll_back", *settings("wallet", opening=500))
         self.crash(wallet)
@@ -119,7 +126,14 @@ class Options(WalletCase):
     def test_an_upgrade_makes_an_actor_durable_and_moves_its_journal(self):
         wallet = self.open("wallet", "none")
         self.assertEqual(self.build_of(wallet), 1)
-        for number, (journal, shown) in enumerate([("node", "node:n1"), ("store", "store"), (self.directory, f"shared:{self.directory}"), ("node", "node:n1")]):
+        for number, (journal, shown) in enumerate(
+            [
+                ("node", "node:n1"),
+                ("store", "store"),
+                (self.directory, f"shared:{self.directory}"),
+                ("node", "node:n1"),
+            ]
+        ):
             self.values(self.new, "take_over", *settings("wallet", journal, cpus=0.5))
             self.ask(wallet, "credit", number)
             self.crash(wallet)
@@ -129,9 +143,17 @@ class Options(WalletCase):
     def test_options_that_cannot_apply_leave_the_actor_running(self):
         wallet = self.open("wallet")
         self.ask(wallet, "credit")
-        for options, cause in [({"journal": "none"}, "it is durable"), ({"partitions": 2}, "by_key(2)"), ({"cpus": 64}, "cpu"), ({"journal": "/absent"}, "/absent")]:
+        for options, cause in [
+            ({"journal": "none"}, "it is durable"),
+            ({"partitions": 2}, "by_key(2)"),
+            ({"cpus": 64}, "cpu"),
+            ({"journal": "/absent"}, "/absent"),
+        ]:
             self.assertIn(cause, self.reply(self.new, "take_over", *settings("wallet", **options)).message)
-            self.assertEqual((self.build_of(wallet), self.received(wallet), self.row("wallet")["journal"]), (1, {1: 10}, "node:n1"))
+            self.assertEqual(
+                (self.build_of(wallet), self.received(wallet), self.row("wallet")["journal"]),
+                (1, {1: 10}, "node:n1"),
+            )
 
 
 class Children(WalletCase):
@@ -160,7 +182,9 @@ class Children(WalletCase):
 class Keys(WalletCase):
     def test_the_first_use_starts_the_service(self):
         self.ask(("wallets", "ada"), "credit")
-        self.assertEqual((self.received(("wallets", "ada")), self.received(("wallets", "bob"))), ({1: 10}, {}))
+        self.assertEqual(
+            (self.received(("wallets", "ada")), self.received(("wallets", "bob"))), ({1: 10}, {})
+        )
         self.assertEqual({row["service"] for row in self.listing()}, {"wallets"})
 
     def test_a_timer_survives_unloading_a_crash_and_an_upgrade(self):
@@ -168,7 +192,10 @@ class Keys(WalletCase):
         ada = "wallets", "ada"
         self.ask(ada, "repeat", 7, 100)
         wait_until(lambda: self.values(self.old, "process", *ada)[2] == 1 and self.received(ada))
-        for event in (lambda: self.crash(ada), lambda: self.values(self.new, "take_over", *settings("wallets", partitions=2))):
+        for event in (
+            lambda: self.crash(ada),
+            lambda: self.values(self.new, "take_over", *settings("wallets", partitions=2)),
+        ):
             event()
             ticks = self.received(ada)[7]
             wait_until(lambda ticks=ticks: self.received(ada)[7] > ticks)
@@ -217,14 +244,20 @@ class Keys(WalletCase):
         self.assertEqual([self.received(key) for key in keys], [{1: 10}] * 9)
 
     def test_the_bank_of_the_examples(self):
-        self.assertIn("2000 accounts that were opened with 100 each hold 200000", self.call(shutil.which("bank"), "2000"))
+        self.assertIn(
+            "2000 accounts that were opened with 100 each hold 200000",
+            self.call(shutil.which("bank"), "2000"),
+        )
 
 
 class Nodes(WalletCase):
     def test_a_drain_moves_journals_or_fails(self):
         wallet = self.open("wallet")
         self.ask(wallet, "credit")
-        self.assertRegex(self.call("troupe", "drain", "n1", "--in", "1s", status=1), "only copy.*wallet cannot move: no other")
+        self.assertRegex(
+            self.call("troupe", "drain", "n1", "--in", "1s", status=1),
+            "only copy.*wallet cannot move: no other",
+        )
         self.start_node("--name", "n2")
         self.assertIn("is empty", self.call("troupe", "drain", "n1", "--in", "1s"))
         self.assertEqual((self.received(wallet), self.row("wallet")["journal"]), ({1: 10}, "node:n2"))
@@ -246,9 +279,18 @@ class Endings(WalletCase):
         for journal in ("node", "store"):
             wallet = self.open(journal, journal, client=self.new)
             drawn = self.ask(wallet, "draw")
-            for event, was_loaded in [(self.crash, 0), (lambda wallet: self.values(self.old, "restart", *wallet), 1)]:
+            for event, was_loaded in [
+                (self.crash, 0),
+                (lambda wallet: self.values(self.old, "restart", *wallet), 1),
+            ]:
                 event(wallet)
-                self.assertEqual((self.values(self.old, "state", *wallet)[4], self.values(self.old, "process", *wallet)[2]), (drawn, was_loaded))
+                self.assertEqual(
+                    (
+                        self.values(self.old, "state", *wallet)[4],
+                        self.values(self.old, "process", *wallet)[2],
+                    ),
+                    (drawn, was_loaded),
+                )
 
     def test_a_journal_that_was_cut_short_is_reported(self):
         wallet = self.open("wallet", client=self.new)

@@ -25,7 +25,16 @@ os.execvp(sys.argv[2], sys.argv[2:])
 
 
 def conda_environment(name, *packages):
-    run("bash", "-c", '. tools/lib/setup.sh && conda_environment "$@"', "test", CACHE / name, *packages, cwd=TOP, timeout=1800)
+    run(
+        "bash",
+        "-c",
+        '. tools/lib/setup.sh && conda_environment "$@"',
+        "test",
+        CACHE / name,
+        *packages,
+        cwd=TOP,
+        timeout=1800,
+    )
     return CACHE / name
 
 
@@ -33,7 +42,9 @@ class BareRoot:
     def __init__(self, directory):
         self.directory = directory
         self._mounts = {}
-        shutil.copytree(CACHE / "toolchain/x86_64-conda-linux-gnu/sysroot/lib64", directory / "lib64", symlinks=True)
+        shutil.copytree(
+            CACHE / "toolchain/x86_64-conda-linux-gnu/sysroot/lib64", directory / "lib64", symlinks=True
+        )
         for name in ("dev", "etc", "proc", "sys", "tmp", HOME):
             self.path(name).mkdir(parents=True)
         self.path("tmp").chmod(0o1777)
@@ -56,6 +67,22 @@ class BareRoot:
         """Returns the command that runs these words as the user, in its home directory. Its PATH is that of the caller."""
         mount, unshare = shutil.which("mount"), shutil.which("unshare")
         steps = [[mount, "--rbind", f"/{name}", self.path(name)] for name in ("dev", "proc", "sys")]
-        steps += [[mount, "--bind", "-o", "ro", source, self.path(inside)] for inside, source in self._mounts.items()]
+        steps += [
+            [mount, "--bind", "-o", "ro", source, self.path(inside)]
+            for inside, source in self._mounts.items()
+        ]
         script = " && ".join(shlex.join(map(str, step)) for step in steps)
-        return [unshare, "--mount", "/bin/sh", "-c", f'{script} && exec "$@"', "sh", sys.executable, "-I", "-c", _ENTER, self.directory, *words]
+        return [
+            unshare,
+            "--mount",
+            "/bin/sh",
+            "-c",
+            f'{script} && exec "$@"',
+            "sh",
+            sys.executable,
+            "-I",
+            "-c",
+            _ENTER,
+            self.directory,
+            *words,
+        ]

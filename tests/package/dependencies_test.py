@@ -18,7 +18,19 @@ class Dependencies(ClusterCase):
             (self.work / "tools" / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(TOP / "tools" / name, self.work / "tools" / name)
         (self.work / "bin").mkdir()
-        for name in ("basename", "bash", "cat", "dirname", "flock", "grep", "mkdir", "mv", "nproc", "rm", "tail"):
+        for name in (
+            "basename",
+            "bash",
+            "cat",
+            "dirname",
+            "flock",
+            "grep",
+            "mkdir",
+            "mv",
+            "nproc",
+            "rm",
+            "tail",
+        ):
             (self.work / "bin" / name).symlink_to(shutil.which(name))
         self.env = {"PATH": str(self.work / "bin"), "HOME": str(self.work)}
         self.program("id", "echo 1000")
@@ -47,7 +59,11 @@ class Dependencies(ClusterCase):
 
     def test_debian_packages_need_a_recent_compiler_and_cmake(self):
         self.program("dpkg-query", "echo install ok installed")
-        for gcc, cmake, expected in ((15, "4.4.0", "conda"), (16, "3.31.6", "conda"), (17, "5.0.0", "debian")):
+        for gcc, cmake, expected in (
+            (15, "4.4.0", "conda"),
+            (16, "3.31.6", "conda"),
+            (17, "5.0.0", "debian"),
+        ):
             self.program("c++", f"echo '#define __GNUC__ {gcc}'")
             self.program("cmake", f"echo cmake version {cmake}")
             self.assertEqual(self.choice(), expected)
@@ -57,7 +73,10 @@ class Dependencies(ClusterCase):
 
     @unittest.skipUnless(IS_DEBIAN, "needs Debian")
     def test_only_a_user_who_may_use_sudo_installs_debian_packages(self):
-        for answer, expected in (("sudo: a password is required", "debian"), ("Sorry, user u may not run sudo on h.", "conda")):
+        for answer, expected in (
+            ("sudo: a password is required", "debian"),
+            ("Sorry, user u may not run sudo on h.", "conda"),
+        ):
             self.program("sudo", f"echo '{answer}' >&2; exit 1")
             self.assertEqual(self.choice(), expected)
 
@@ -73,8 +92,14 @@ class Dependencies(ClusterCase):
         self.assertEqual((self.work / "created").read_text(), "a=1\na=2\n")
 
     def test_the_lock_has_every_requested_package(self):
-        requested, locked = ({re.split("[=>]", line)[0] for line in (TOP / "tools/portable" / name).read_text().splitlines() if line and line[0] != "#"}
-                             for name in ("environment.txt", "environment.lock"))
+        requested, locked = (
+            {
+                re.split("[=>]", line)[0]
+                for line in (TOP / "tools/portable" / name).read_text().splitlines()
+                if line and line[0] != "#"
+            }
+            for name in ("environment.txt", "environment.lock")
+        )
         self.assertLess(requested, locked)
 
 

@@ -36,14 +36,31 @@ def program(includes, names):
 
 def main():
     compiler, source, build, boost = sys.argv[1:]
-    command = [compiler, "-std=c++23", f"-I{source}/actors", f"-I{source}", f"-I{build}", "-idirafter", boost, "-xc++", "-"]
-    includes = "".join(f"#include <troupe/{path.name}>\n" for path in sorted(pathlib.Path(source, "actors/troupe").glob("*.h")))
-    used = subprocess.run([*command, "-MM"], input=includes, capture_output=True, text=True, check=True).stdout.split()
+    command = [
+        compiler,
+        "-std=c++23",
+        f"-I{source}/actors",
+        f"-I{source}",
+        f"-I{build}",
+        "-idirafter",
+        boost,
+        "-xc++",
+        "-",
+    ]
+    includes = "".join(
+        f"#include <troupe/{path.name}>\n"
+        for path in sorted(pathlib.Path(source, "actors/troupe").glob("*.h"))
+    )
+    used = subprocess.run(
+        [*command, "-MM"], input=includes, capture_output=True, text=True, check=True
+    ).stdout.split()
     names = declared_names(pathlib.Path(path) for path in used if path.endswith(".h"))
     assert {"Work", "Bundle", "Gang", "PlacementGroup", "Tokenizer", "Metrics", "Result"} <= names, names
     names -= {"ArrowArray", "ArrowSchema"}  # Arrow's C data interface prescribes these global names.
     names |= {"Structure", "Inside", "Outside"}
-    return subprocess.run([*command, "-fsyntax-only"], input=program(includes, sorted(names)), text=True, check=False).returncode
+    return subprocess.run(
+        [*command, "-fsyntax-only"], input=program(includes, sorted(names)), text=True, check=False
+    ).returncode
 
 
 if __name__ == "__main__":

@@ -67,7 +67,9 @@ def setUpModule():
 
 
 def write_files_of(page, directory):
-    for name, text in re.findall(r"<!-- file: (\S+) -->\n+```\w*\n(.*?)```", (TOP / "docs/start" / page).read_text(), re.DOTALL):
+    for name, text in re.findall(
+        r"<!-- file: (\S+) -->\n+```\w*\n(.*?)```", (TOP / "docs/start" / page).read_text(), re.DOTALL
+    ):
         (directory / name).parent.mkdir(parents=True, exist_ok=True)
         (directory / name).write_text(text)
 
@@ -75,10 +77,16 @@ def write_files_of(page, directory):
 def write_first_actor(directory):
     """The page's program is `app`. `named NAME [NODE]` is the same, but leaves its actor running."""
     write_files_of("actors.md", directory)
-    options = '(argc > 2 ? troupe::ActorOptions().node(argv[2]) : troupe::ActorOptions()).name(argv[1]).detached()'
-    (directory / "named.cpp").write_text((directory / "main.cpp").read_text().replace("troupe::ActorOptions()", options))
+    options = (
+        "(argc > 2 ? troupe::ActorOptions().node(argv[2]) : troupe::ActorOptions()).name(argv[1]).detached()"
+    )
+    (directory / "named.cpp").write_text(
+        (directory / "main.cpp").read_text().replace("troupe::ActorOptions()", options)
+    )
     with (directory / "CMakeLists.txt").open("a") as file:
-        file.write("add_executable(named named.cpp)\ntarget_link_libraries(named PRIVATE troupe::troupe)\ninstall(TARGETS app)\n")
+        file.write(
+            "add_executable(named named.cpp)\ntarget_link_libraries(named PRIVATE troupe::troupe)\ninstall(TARGETS app)\n"
+        )
 
 
 def python_environment(version):
@@ -97,7 +105,18 @@ class PortableCase(ClusterCase):
     def download(self, environment, directory):
         """Puts Troupe's wheels and their dependencies for glibc 2.28 into the directory."""
         platforms = [f"--platform=manylinux{name}_x86_64" for name in ("_2_28", "_2_27", "2014")]
-        run(environment / "bin/python3", "-m", "pip", "download", "--only-binary=:all:", *platforms, "--dest", directory, "numpy", "cloudpickle")
+        run(
+            environment / "bin/python3",
+            "-m",
+            "pip",
+            "download",
+            "--only-binary=:all:",
+            *platforms,
+            "--dest",
+            directory,
+            "numpy",
+            "cloudpickle",
+        )
         for wheel in packages.glob("*.whl"):
             shutil.copy(wheel, directory)
 
@@ -134,9 +153,13 @@ class InBareRoot(PortableCase):
             self.assertEqual(json.load(response)["outputs"][0]["data"], [7])
 
     def check_the_first_steps(self, name):
-        self.assertRegex(self.call("python3", "-c", ACTOR), "starting a local cluster.*\n100000 größe\nraised\n$")
+        self.assertRegex(
+            self.call("python3", "-c", ACTOR), "starting a local cluster.*\n100000 größe\nraised\n$"
+        )
         head, node = self.start_head(), self.start_node()
-        self.assertIn("100000 größe", self.call("troupe", "job", "submit", "--wait", "--", "python3", "-c", ACTOR))
+        self.assertIn(
+            "100000 größe", self.call("troupe", "job", "submit", "--wait", "--", "python3", "-c", ACTOR)
+        )
         self.call("troupe", "sweep", "run", "sweep.yaml", "--out", name)
         self.assertRegex(self.call("troupe", "sweep", "best", name), r"(?s)lr.*momentum")
         self.call("troupe", "model", "push", name, "mymodel")
@@ -183,7 +206,12 @@ class InBareRoot(PortableCase):
             self.assertIn(b"Chart", response.read())
 
         (self.home / "requirements.txt").write_text("--no-index\ntroupe\n")
-        self.assertIn("100000", self.call("troupe", "job", "submit", "--wait", "--pip", "requirements.txt", "--", "python3", "-c", ACTOR))
+        self.assertIn(
+            "100000",
+            self.call(
+                "troupe", "job", "submit", "--wait", "--pip", "requirements.txt", "--", "python3", "-c", ACTOR
+            ),
+        )
 
         write_files_of("serving.md", self.home)
         self.call("troupe", "model", "push", "demo", "mymodel")
@@ -200,11 +228,15 @@ class InBareRoot(PortableCase):
         self.root.mount_read_only(self.unpack_archive(self.directory / "archive"), "/opt/troupe")
         write_files_of("serving.md", self.home)
         self.call("/opt/troupe/bin/troupe", "model", "push", "demo", "mymodel")
-        self.check_model(self.call("/opt/troupe/bin/troupe", "serve", "deploy", "demo", "--port", "0", "--json"))
+        self.check_model(
+            self.call("/opt/troupe/bin/troupe", "serve", "deploy", "demo", "--port", "0", "--json")
+        )
 
     def test_the_archive_with_only_a_compiler(self):
         self.install("3.14")
-        compiler = conda_environment("compiler-16", "gxx=16", "sysroot_linux-64=2.28", "cmake", "ninja", "bash")
+        compiler = conda_environment(
+            "compiler-16", "gxx=16", "sysroot_linux-64=2.28", "cmake", "ninja", "bash"
+        )
         self.root.mount_read_only(compiler, compiler)
         self.root.path("bin").mkdir()
         self.root.path("bin/sh").symlink_to(compiler / "bin/bash")
@@ -225,26 +257,44 @@ class OnThisSystem(PortableCase):
     def test_the_wheel_the_archive_and_this_build_form_one_cluster(self):
         archive = self.unpack_archive(self.directory / "archive")
         self.call(python_environment("3.14") / "bin/python3", "-m", "venv", "venv")
-        self.call("venv/bin/pip", "install", "--find-links", packages, *packages.glob("troupe_cluster-*abi3*.whl"))
+        self.call(
+            "venv/bin/pip", "install", "--find-links", packages, *packages.glob("troupe_cluster-*abi3*.whl")
+        )
         write_first_actor(self.work)
         # Every public header and library must be usable too.
-        headers = [path.name for path in archive.glob("include/troupe/troupe/*.h") if "torch" not in path.name]
-        (self.work / "rest.cpp").write_text("".join(f"#include <troupe/{name}>\n" for name in headers) + "int main() {}\n")
+        headers = [
+            path.name for path in archive.glob("include/troupe/troupe/*.h") if "torch" not in path.name
+        ]
+        (self.work / "rest.cpp").write_text(
+            "".join(f"#include <troupe/{name}>\n" for name in headers) + "int main() {}\n"
+        )
         with (self.work / "CMakeLists.txt").open("a") as file:
-            libraries = [f"troupe::{name}" for name in ("data", "finetune", "jobs", "serve", "sweep", "train", "workflow")]
+            libraries = [
+                f"troupe::{name}"
+                for name in ("data", "finetune", "jobs", "serve", "sweep", "train", "workflow")
+            ]
             files = ",".join(f"$<TARGET_FILE:{name}>" for name in libraries)
-            file.write(f"add_executable(rest rest.cpp)\ntarget_link_libraries(rest PRIVATE {' '.join(libraries)})\n")
+            file.write(
+                f"add_executable(rest rest.cpp)\ntarget_link_libraries(rest PRIVATE {' '.join(libraries)})\n"
+            )
             file.write(f"target_link_options(rest PRIVATE -Wl,--whole-archive,{files},--no-whole-archive)\n")
         self.call("cmake", "-B", "build", f"-DCMAKE_PREFIX_PATH={archive}")
         self.call("cmake", "--build", "build", "-j2")
         self.call("build/rest")
 
-        directories = {"built": Path(shutil.which("troupe")).parent, "archive": archive / "bin", "wheel": self.work / "venv/bin"}
+        directories = {
+            "built": Path(shutil.which("troupe")).parent,
+            "archive": archive / "bin",
+            "wheel": self.work / "venv/bin",
+        }
         paths = {name: f"{directory}:{self.env['PATH']}" for name, directory in directories.items()}
         for head in ("built", "wheel"):
             with self.subTest(head=head):
                 self.env["TROUPE_HOME"] = str(self.directory / head)
-                processes = [self.start_head(PATH=paths[head]), *(self.start_node("--name", name, PATH=path) for name, path in paths.items())]
+                processes = [
+                    self.start_head(PATH=paths[head]),
+                    *(self.start_node("--name", name, PATH=path) for name, path in paths.items()),
+                ]
                 self.assertEqual(self.call("hello"), "42\n")
                 for node in paths:
                     self.assertIn("101 102\n", self.call("build/named", f"on_{node}", node))
@@ -261,19 +311,35 @@ class OnThisSystem(PortableCase):
     def store_command(self, *words):
         directory = self.directory / "home/head/redis"
         password = re.search(r"requirepass (\S+)", (directory / "redis.conf").read_text())[1]
-        return self.call(self.redis_8 / "bin/redis-cli", "--no-auth-warning", "-s", directory / "redis.sock", "-a", password, *words)
+        return self.call(
+            self.redis_8 / "bin/redis-cli",
+            "--no-auth-warning",
+            "-s",
+            directory / "redis.sock",
+            "-a",
+            password,
+            *words,
+        )
 
     def test_the_state_moves_between_redis_and_valkey(self):
         self.redis_8 = conda_environment("redis-8", "redis-server=8")
         self.env["PATH"] = f"{self.unpack_archive(self.directory / 'archive')}/bin:{self.env['PATH']}"
-        newer, installed = ({"TROUPE_REDIS_SERVER": str(path)} for path in (self.redis_8 / "bin/redis-server", shutil.which("redis-server")))
+        newer, installed = (
+            {"TROUPE_REDIS_SERVER": str(path)}
+            for path in (self.redis_8 / "bin/redis-server", shutil.which("redis-server"))
+        )
         for count, server in enumerate((newer, {}, installed, {}, newer), 1):
             head = self.start_head(**server)
             self.assertTrue(server or "valkey_version" in self.store_command("info", "server"))
             self.call("troupe", "job", "submit", "--", "true")
             self.assertEqual(len(self.call("troupe", "job", "list", "--json").splitlines()), count)
             self.store_command("bgrewriteaof")  # The server does this by itself when the log has grown.
-            wait_until(lambda: re.search(r"(?s)aof_rewrite_in_progress:0.*aof_rewrites:[1-9]", self.store_command("info", "persistence")))
+            wait_until(
+                lambda: re.search(
+                    r"(?s)aof_rewrite_in_progress:0.*aof_rewrites:[1-9]",
+                    self.store_command("info", "persistence"),
+                )
+            )
             self.stop_head(head)
 
         with next(self.directory.glob("home/head/redis/*/*.incr.aof")).open("ab") as file:
@@ -286,7 +352,9 @@ class OnThisSystem(PortableCase):
         self.call("sha256sum", "--check", "SHA256SUMS", cwd=packages)
         (wheel,) = packages.glob("troupe_cluster-*abi3*.whl")
         with zipfile.ZipFile(wheel) as archive:
-            notices = archive.read(next(name for name in archive.namelist() if name.endswith("NOTICES.txt"))).decode()
+            notices = archive.read(
+                next(name for name in archive.namelist() if name.endswith("NOTICES.txt"))
+            ).decode()
         for name in ("valkey-server", "libarchive", "elfutils", "capnproto", "chart.js", "nanobind"):
             self.assertRegex(notices, f"(?m)^{name}")
         self.call(TOP / "tools/kubernetes/context", "image", packages)

@@ -16,8 +16,20 @@ ROW = re.compile(r"^// (.*)\nnamespace (row_\w+) .*", re.MULTILINE)
 
 def errors_of(command, path):
     """Returns each error with the lines before it, which tell where the template was used."""
-    flags = ["-std=c++23", "-fsyntax-only", "-fno-diagnostics-show-caret", "-ftemplate-backtrace-limit=0", f"-DPATH={path}"]
-    result = subprocess.run([*command, *flags, SOURCE], capture_output=True, text=True, check=False, env={**os.environ, "LC_ALL": "C"})
+    flags = [
+        "-std=c++23",
+        "-fsyntax-only",
+        "-fno-diagnostics-show-caret",
+        "-ftemplate-backtrace-limit=0",
+        f"-DPATH={path}",
+    ]
+    result = subprocess.run(
+        [*command, *flags, SOURCE],
+        capture_output=True,
+        text=True,
+        check=False,
+        env={**os.environ, "LC_ALL": "C"},
+    )
     errors, context = [], ""
     for line in result.stderr.splitlines():
         if " error: " in line:
@@ -37,7 +49,14 @@ def main():
             if ("SEND(" in row[0]) != (path != 0):
                 continue
             line = text.count("\n", 0, row.end()) + 1
-            first = next((error for error, context in errors if f"{row[2]}::" in context or f"{SOURCE.name}:{line}:" in context), "none")
+            first = next(
+                (
+                    error
+                    for error, context in errors
+                    if f"{row[2]}::" in context or f"{SOURCE.name}:{line}:" in context
+                ),
+                "none",
+            )
             if not re.search(row[1], first):
                 findings.append(f"{row[2]} in {name}: expected an error like `{row[1]}`, got {first[:600]}")
     print("\n".join(findings))

@@ -15,7 +15,10 @@ JOBS = CGROUPS / "troupe.slice/troupe-jobs.service"
 
 
 def troupe(*arguments, status=0, **variables):
-    cluster = {"TROUPE_HEAD": "127.0.0.1:7000", "TROUPE_TOKEN": Path("/var/lib/troupe/token").read_text().strip()}
+    cluster = {
+        "TROUPE_HEAD": "127.0.0.1:7000",
+        "TROUPE_TOKEN": Path("/var/lib/troupe/token").read_text().strip(),
+    }
     return run("/usr/bin/troupe", *arguments, status=status, cwd="/", **cluster | variables).output
 
 
@@ -27,7 +30,11 @@ def has_node(pid):
 def restart_node():
     run("systemctl", "restart", "troupe-node")
     pid = int(run("systemctl", "show", "--value", "--property=MainPID", "troupe-node").stdout)
-    wait_until(lambda: has_node(pid), lambda: troupe("list", "nodes", status=None) + run("journalctl", "--no-pager", "-n", "40").output, 45)
+    wait_until(
+        lambda: has_node(pid),
+        lambda: troupe("list", "nodes", status=None) + run("journalctl", "--no-pager", "-n", "40").output,
+        45,
+    )
 
 
 class Services(unittest.TestCase):
@@ -43,11 +50,15 @@ class Services(unittest.TestCase):
     def test_a_job_of_the_default_services_can_lock_any_amount_of_memory(self):
         restart_node()
         limits = run("systemctl", "show", "--value", "--property=MainPID", "troupe-node").stdout.strip()
-        self.assertRegex(Path("/proc", limits, "limits").read_text(), "Max locked memory +unlimited +unlimited")
+        self.assertRegex(
+            Path("/proc", limits, "limits").read_text(), "Max locked memory +unlimited +unlimited"
+        )
         self.assertIn("is troupe", troupe("job", "submit", "--wait", "--", "sh", "-c", "echo is $(id -un)"))
 
     def test_the_jobs_of_users_stay_confined_while_the_services_restart(self):
-        settings = re.search(r"```ini\n(.*?)```", (TOP / "docs/operations/security.md").read_text(), re.DOTALL)[1]
+        settings = re.search(
+            r"```ini\n(.*?)```", (TOP / "docs/operations/security.md").read_text(), re.DOTALL
+        )[1]
         run("systemctl", "stop", "troupe-node")
         override = Path("/etc/systemd/system/troupe-node.service.d/override.conf")
         override.parent.mkdir()
@@ -60,19 +71,37 @@ class Services(unittest.TestCase):
         self.assertNotIn("not confined", troupe("status"))
 
         script = "cat /proc/self/cgroup >/tmp/group; until test -e /tmp/go; do sleep 1; done"
-        job = re.search(r"\d+", troupe("job", "submit", "--memory", "200MiB", "--", "sh", "-c", script, TROUPE_TOKEN=token))[0]
-        group = CGROUPS / wait_until(lambda: Path("/tmp/group").exists() and Path("/tmp/group").read_text()).strip().removeprefix("0::/")
+        job = re.search(
+            r"\d+",
+            troupe("job", "submit", "--memory", "200MiB", "--", "sh", "-c", script, TROUPE_TOKEN=token),
+        )[0]
+        group = CGROUPS / wait_until(
+            lambda: Path("/tmp/group").exists() and Path("/tmp/group").read_text()
+        ).strip().removeprefix("0::/")
         self.assertEqual(group.parent, JOBS)
         run("systemctl", "daemon-reload")
         run("systemctl", "restart", "troupe-head")
         restart_node()
-        self.assertEqual([(group / name).read_text() for name in ("memory.max", "cpu.max")], [f"{200 << 20}\n", "100000 100000\n"])
+        self.assertEqual(
+            [(group / name).read_text() for name in ("memory.max", "cpu.max")],
+            [f"{200 << 20}\n", "100000 100000\n"],
+        )
         Path("/tmp/go").touch()
         troupe("job", "wait", job)
         wait_until(lambda: not group.exists())
 
         run("systemctl", "set-property", "--runtime", "troupe.slice", "MemoryMax=300M")
-        troupe("job", "submit", "--wait", "--", "sh", "-c", "head -c 400m /dev/zero | tail", status=137, TROUPE_TOKEN=token)
+        troupe(
+            "job",
+            "submit",
+            "--wait",
+            "--",
+            "sh",
+            "-c",
+            "head -c 400m /dev/zero | tail",
+            status=137,
+            TROUPE_TOKEN=token,
+        )
         self.assertFalse((CGROUPS / "troupe").exists())
 
 
@@ -82,7 +111,9 @@ class WithoutTheServices(unittest.TestCase):
 
     def test_in_a_delegated_unit(self):
         unit = ("systemd-run", "--quiet", "--scope", "--property=Delegate=yes")
-        self.assert_passes(*unit, *python_command(TOP / "tests/security/accounts_test.py", "-k", "cgroups_confine"))
+        self.assert_passes(
+            *unit, *python_command(TOP / "tests/security/accounts_test.py", "-k", "cgroups_confine")
+        )
         self.assertFalse((CGROUPS / "troupe").exists())
 
     def test_containers_stay_in_their_cgroups_while_their_user_has_a_systemd(self):
@@ -93,19 +124,44 @@ class WithoutTheServices(unittest.TestCase):
         run("systemctl", "start", "dbus.socket", "dbus.service")
         run("install", "-d", "-m", "700", "-o", uid, f"/run/user/{uid}")
         session = f"XDG_RUNTIME_DIR=/run/user/{uid}"
-        manager = ("--unit=lingering", f"--uid={uid}", "--property=Delegate=yes", "--property=Type=notify", f"--setenv={session}")
+        manager = (
+            "--unit=lingering",
+            f"--uid={uid}",
+            "--property=Delegate=yes",
+            "--property=Type=notify",
+            f"--setenv={session}",
+        )
         run("systemd-run", *manager, "/lib/systemd/systemd", "--user")
         self.addCleanup(run, "systemctl", "stop", "lingering")
         # A runtime that asks this systemd for a scope does leave its cgroup.
         as_user = ("setpriv", f"--reuid={uid}", "--regid=lingering", "--clear-groups", "env", session)
-        self.assertIn("/lingering.service/", run(*as_user, "systemd-run", "--user", "--scope", "cat", "/proc/self/cgroup").stdout)
+        self.assertIn(
+            "/lingering.service/",
+            run(*as_user, "systemd-run", "--user", "--scope", "cat", "/proc/self/cgroup").stdout,
+        )
         unit = ("systemd-run", "--quiet", "--scope", "--property=Delegate=yes")
-        self.assert_passes(*unit, *python_command(TOP / "tests/security/containers_test.py", "-k", "test_as_", "-k", "without_root"))
+        self.assert_passes(
+            *unit,
+            *python_command(
+                TOP / "tests/security/containers_test.py", "-k", "test_as_", "-k", "without_root"
+            ),
+        )
 
     def test_in_a_container(self):
         # It has a cgroup namespace, and does not see systemd.
         script = "umount /sys/fs/cgroup && mount -t cgroup2 none /sys/fs/cgroup && mount -t tmpfs none /run && test_unit_core --gtest_filter=JobCgroup.*"
-        self.assert_passes("systemd-run", "--quiet", "--scope", "--property=Delegate=yes", "unshare", "--cgroup", "--mount", "sh", "-c", script)
+        self.assert_passes(
+            "systemd-run",
+            "--quiet",
+            "--scope",
+            "--property=Delegate=yes",
+            "unshare",
+            "--cgroup",
+            "--mount",
+            "sh",
+            "-c",
+            script,
+        )
 
     def test_in_a_unit_without_delegation(self):
         self.assert_passes("test_unit_core", "--gtest_filter=JobCgroup.*:DeviceFilter.*")

@@ -54,7 +54,9 @@ TTYPath=/dev/ttyS0
 
 def fetch_kernel():
     """Returns the directory of the unpacked package."""
-    name = re.search(r"Depends: (linux-image-\S+)", run("apt-cache", "depends", "linux-image-amd64").stdout)[1]
+    name = re.search(r"Depends: (linux-image-\S+)", run("apt-cache", "depends", "linux-image-amd64").stdout)[
+        1
+    ]
     cached = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache"), "troupe", name)
     if not cached.exists():
         cached.parent.mkdir(parents=True, exist_ok=True)
@@ -86,7 +88,18 @@ def write_root(root, build, tests):
     # The guest shares only /usr, and the libraries of GCC 16 may be elsewhere.
     for library in re.findall(r"=> (/(?!usr/|lib)\S+)", run("ldd", build / "bin/troupe").stdout):
         run("install", "-D", library, root / library[1:])
-    for name in ("dev", "proc", "sys", "run", "root", "tmp", "var/lib", "var/tmp", "etc/systemd/system", *(one.relative_to("/") for one in (TOP, build, RUNTIMES))):
+    for name in (
+        "dev",
+        "proc",
+        "sys",
+        "run",
+        "root",
+        "tmp",
+        "var/lib",
+        "var/tmp",
+        "etc/systemd/system",
+        *(one.relative_to("/") for one in (TOP, build, RUNTIMES)),
+    ):
         (root / name).mkdir(parents=True, exist_ok=True)
     for name in ("tmp", "var/tmp"):
         (root / name).chmod(0o1777)
@@ -103,14 +116,20 @@ def write_root(root, build, tests):
         "hostname": "guest\n",
         "hosts": "127.0.0.1 localhost guest\n",
         "machine-id": "1" * 32 + "\n",
-        "systemd/system/test.service": SERVICE.format(cache=RUNTIMES.parents[1], script=shlex.quote(script + " && echo the tests have passed")),
+        "systemd/system/test.service": SERVICE.format(
+            cache=RUNTIMES.parents[1], script=shlex.quote(script + " && echo the tests have passed")
+        ),
         "systemd/system/sysinit.target": "[Unit]\nDefaultDependencies=no\n",  # The services of the shared /usr must not start.
     }
     for name, text in files.items():
         (root / "etc" / name).write_text(text)
     for wanted in Path("/usr/lib/systemd/system").glob("*.target.wants/*"):
         mask = root / "etc/systemd/system" / wanted.name
-        if not mask.is_symlink() and not wanted.name.startswith("systemd-journald") and wanted.suffix != ".target":
+        if (
+            not mask.is_symlink()
+            and not wanted.name.startswith("systemd-journald")
+            and wanted.suffix != ".target"
+        ):
             mask.symlink_to("/dev/null")
 
 
@@ -127,16 +146,46 @@ def main():
         for index, code in enumerate(modules.values()):
             (image / f"modules/{index:02}.ko").write_bytes(code)
         shutil.copy("/bin/busybox", image)
-        (image / "init").write_text(INIT.format(top=shlex.quote(str(TOP)), build=shlex.quote(str(build)), runtimes=shlex.quote(str(RUNTIMES))))
+        (image / "init").write_text(
+            INIT.format(
+                top=shlex.quote(str(TOP)), build=shlex.quote(str(build)), runtimes=shlex.quote(str(RUNTIMES))
+            )
+        )
         (image / "init").chmod(0o755)
         run("sh", "-c", "find . | cpio --quiet --create --format=newc --owner=0:0 >../initrd", cwd=image)
-        command = ["timeout", str(TIMEOUT_SECONDS), "qemu-system-x86_64", "-accel", "tcg", "-cpu", "Nehalem", "-smp", "2", "-m", "3G", "-nic", "none"]
-        command += ["-nographic", "-no-reboot", "-kernel", next(kernel.rglob("vmlinuz-*")), "-initrd", f"{work}/initrd"]
+        command = [
+            "timeout",
+            str(TIMEOUT_SECONDS),
+            "qemu-system-x86_64",
+            "-accel",
+            "tcg",
+            "-cpu",
+            "Nehalem",
+            "-smp",
+            "2",
+            "-m",
+            "3G",
+            "-nic",
+            "none",
+        ]
+        command += [
+            "-nographic",
+            "-no-reboot",
+            "-kernel",
+            next(kernel.rglob("vmlinuz-*")),
+            "-initrd",
+            f"{work}/initrd",
+        ]
         command += ["-append", "console=ttyS0 quiet panic=-1 mitigations=off systemd.show_status=0"]
         for tag, path in {"usr": "/usr", "top": TOP, "build": build, "runtimes": RUNTIMES}.items():
-            command += ["-virtfs", f"local,path={path},mount_tag={tag},security_model=none,readonly=on,multidevs=remap"]
+            command += [
+                "-virtfs",
+                f"local,path={path},mount_tag={tag},security_model=none,readonly=on,multidevs=remap",
+            ]
         has_passed = False
-        with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, errors="replace") as guest:
+        with subprocess.Popen(
+            command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, errors="replace"
+        ) as guest:
             for line in guest.stdout:
                 print(re.sub(r"\x1b(c|\[[\d;?]*\w)", "", line), end="", flush=True)
                 has_passed |= line.strip() == "the tests have passed"

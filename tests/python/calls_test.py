@@ -64,7 +64,9 @@ class Case(unittest.TestCase):
         wait_until((self.marks / mark).exists)
 
     def started_process(self):
-        return int(wait_until(lambda: (self.marks / "started").exists() and (self.marks / "started").read_text()))
+        return int(
+            wait_until(lambda: (self.marks / "started").exists() and (self.marks / "started").read_text())
+        )
 
 
 class Processes(Case):
@@ -78,7 +80,9 @@ class Processes(Case):
                 troupe.remote(abs).remote(1).get()
                 yield self.connection.execute("select 1").fetchone(), threading.get_native_id() == os.getpid()
 
-        self.assertEqual([ref.get(TIMEOUT) for ref in troupe.remote(Database).remote().rows.remote()], [((1,), True)])
+        self.assertEqual(
+            [ref.get(TIMEOUT) for ref in troupe.remote(Database).remote().rows.remote()], [((1,), True)]
+        )
 
     def test_a_signal_interrupts_a_wait(self):
         def wait(sleeper):
@@ -106,7 +110,9 @@ class Processes(Case):
     def test_a_wide_recursion_reuses_its_processes(self):
         @troupe.remote
         def spread(depth):
-            return {os.getpid()}.union(*troupe.get([spread.remote(depth - 1) for _ in range(2 if depth else 0)]))
+            return {os.getpid()}.union(
+                *troupe.get([spread.remote(depth - 1) for _ in range(2 if depth else 0)])
+            )
 
         self.assertLess(len(spread.remote(9).get(TIMEOUT)), 200)
 
@@ -115,8 +121,12 @@ class Processes(Case):
             own = os.getpid(), troupe.get_gpu_ids(), os.environ["CUDA_VISIBLE_DEVICES"]
             return [own, *(troupe.remote(look, gpus=counts[0]).remote(*counts[1:]).get() if counts else [])]
 
-        processes, slots, devices = zip(*troupe.remote(look, gpus=2).remote(2, 1, 0).get(TIMEOUT), strict=True)
-        self.assertEqual((len(set(processes)), slots, devices), (4, ([0, 1], [0, 1], [0], []), ("0,1", "0,1", "0", "")))
+        processes, slots, devices = zip(
+            *troupe.remote(look, gpus=2).remote(2, 1, 0).get(TIMEOUT), strict=True
+        )
+        self.assertEqual(
+            (len(set(processes)), slots, devices), (4, ([0, 1], [0, 1], [0], []), ("0,1", "0,1", "0", ""))
+        )
 
     def test_max_calls(self):
         function = troupe.remote(os.getpid, max_calls=3, cpus=2)
@@ -135,7 +145,9 @@ class Processes(Case):
 
         captured, weights, function, results = ["first", 0], numpy.ones(1 << 16), troupe.remote(look), []
         for _ in range(6):
-            results.append(function.options(gpus=2, max_calls=3, retry_exceptions=[Transient]).remote().get(TIMEOUT))
+            results.append(
+                function.options(gpus=2, max_calls=3, retry_exceptions=[Transient]).remote().get(TIMEOUT)
+            )
             captured[0] = "later"
         self.assertEqual({result[:2] for result in results}, {("first", 1)})
         self.assertLessEqual(max(map(results.count, results)), 2)
@@ -158,7 +170,9 @@ class Cancellation(Case):
         self.wait_for("started")
         cancel(ref)
         self.wait_for("KeyboardInterrupt")
-        self.assertRaises(TaskCancelledError, lambda: (ref if isinstance(ref, troupe.ObjectRef) else next(ref)).get(TIMEOUT))
+        self.assertRaises(
+            TaskCancelledError, lambda: (ref if isinstance(ref, troupe.ObjectRef) else next(ref)).get(TIMEOUT)
+        )
 
     def test_the_worker_survives(self):
         self.assert_interrupted(troupe.remote(hold, cpus=2).remote(self.marks))
@@ -182,10 +196,15 @@ class Cancellation(Case):
         self.wait_for("inner/KeyboardInterrupt")
 
     def test_by_a_receiver_of_the_reference(self):
-        self.assert_interrupted(troupe.remote(hold).remote(self.marks), lambda ref: troupe.remote(lambda refs: troupe.cancel(*refs)).remote([ref]))
+        self.assert_interrupted(
+            troupe.remote(hold).remote(self.marks),
+            lambda ref: troupe.remote(lambda refs: troupe.cancel(*refs)).remote([ref]),
+        )
 
     def test_a_nested_call(self):
-        self.assert_interrupted(*troupe.remote(lambda marks: [troupe.remote(hold).remote(marks)]).remote(self.marks).get(TIMEOUT))
+        self.assert_interrupted(
+            *troupe.remote(lambda marks: [troupe.remote(hold).remote(marks)]).remote(self.marks).get(TIMEOUT)
+        )
 
     def test_a_generator(self):
         items = troupe.remote(hold_after_an_item).remote(self.marks)
@@ -236,12 +255,19 @@ class Generators(Case):
 
     def test_a_paused_one_leaves_its_readers_resources_to_other_functions(self):
         def read(count, size):
-            items = troupe.remote(lambda: (yield from [bytes(size)] * count), cpus=2, gpus=2, backpressure=True)
+            items = troupe.remote(
+                lambda: (yield from [bytes(size)] * count), cpus=2, gpus=2, backpressure=True
+            )
             length = troupe.remote(len, cpus=2, gpus=2)
-            return sum(length.remote(left).get() + len(right.get()) for left, right in zip(items.remote(), items.remote(), strict=True))
+            return sum(
+                length.remote(left).get() + len(right.get())
+                for left, right in zip(items.remote(), items.remote(), strict=True)
+            )
 
         for count, size in ((200, 1), (12, 4 << 20)):
-            self.assertEqual(troupe.remote(read, cpus=2, gpus=2).remote(count, size).get(TIMEOUT), 2 * count * size)
+            self.assertEqual(
+                troupe.remote(read, cpus=2, gpus=2).remote(count, size).get(TIMEOUT), 2 * count * size
+            )
 
     def test_only_a_generator_without_items_is_retried(self):
         def crash(marks):
@@ -276,9 +302,41 @@ class Values(Case):
         echo = troupe.remote(lambda value: value)
         for rows in (3, 3000):
             numbers = numpy.arange(rows * 24).reshape(rows, 4, 6) % 1009
-            arrays = [numbers.astype(dtype) for dtype in ("?", "e", "q", "g", ">f8", ">i2", "c8", "M8[ms]", "m8[s]", "S3", "U3", "O", "i2,f8", "i4,u1,S2")]
-            arrays += [numpy.ma.masked_less(numbers, 5), numbers[:, 0].view(numpy.matrix), numbers.view(numpy.recarray), numbers.reshape([1] * 20 + [-1])]
-            arrays += [numbers, numbers.T, numbers[::-1], numbers[:, ::2], numbers.swapaxes(0, 1), numbers[:0], numbers[0, 0, 0, ...], numpy.broadcast_to(1, numbers.shape)]
+            arrays = [
+                numbers.astype(dtype)
+                for dtype in (
+                    "?",
+                    "e",
+                    "q",
+                    "g",
+                    ">f8",
+                    ">i2",
+                    "c8",
+                    "M8[ms]",
+                    "m8[s]",
+                    "S3",
+                    "U3",
+                    "O",
+                    "i2,f8",
+                    "i4,u1,S2",
+                )
+            ]
+            arrays += [
+                numpy.ma.masked_less(numbers, 5),
+                numbers[:, 0].view(numpy.matrix),
+                numbers.view(numpy.recarray),
+                numbers.reshape([1] * 20 + [-1]),
+            ]
+            arrays += [
+                numbers,
+                numbers.T,
+                numbers[::-1],
+                numbers[:, ::2],
+                numbers.swapaxes(0, 1),
+                numbers[:0],
+                numbers[0, 0, 0, ...],
+                numpy.broadcast_to(1, numbers.shape),
+            ]
             for array in arrays:
                 with self.subTest(dtype=array.dtype, shape=array.shape, strides=array.strides):
                     expected = pickle.loads(pickle.dumps(pickle.loads(pickle.dumps(array, 5)), 5))
@@ -289,28 +347,57 @@ class Values(Case):
             return first is second[0] is third["key"]
 
         for shared in ([1], numpy.ones(100_000)):
-            self.assertTrue(troupe.remote(same).remote(shared, troupe.put([]), (shared,), third={"key": shared}).get(TIMEOUT))
+            self.assertTrue(
+                troupe.remote(same)
+                .remote(shared, troupe.put([]), (shared,), third={"key": shared})
+                .get(TIMEOUT)
+            )
 
     def test_many_parts(self):
         arrays = [numpy.full(8192, number) for number in range(4200)]
-        self.assertEqual([one[-1] for one in troupe.remote(lambda all: [one + 1 for one in all]).remote(arrays).get(TIMEOUT)], [*range(1, 4201)])
+        self.assertEqual(
+            [
+                one[-1]
+                for one in troupe.remote(lambda all: [one + 1 for one in all]).remote(arrays).get(TIMEOUT)
+            ],
+            [*range(1, 4201)],
+        )
 
     def test_large_values(self):
         def sizes(*values):
-            return sum(len(one.get() if isinstance(one, troupe.ObjectRef) else one) for value in values for one in (value if type(value) is tuple else [value]))
+            return sum(
+                len(one.get() if isinstance(one, troupe.ObjectRef) else one)
+                for value in values
+                for one in (value if type(value) is tuple else [value])
+            )
 
         piece = b"x" * 90_000
-        for values in ([b"x" * (70 << 20)], ["é" * (10 << 20)], [[0.5] * 2_000_000], [piece] * 800, [(*map(troupe.put, [piece] * 100), numpy.ones(10_000))]):
+        for values in (
+            [b"x" * (70 << 20)],
+            ["é" * (10 << 20)],
+            [[0.5] * 2_000_000],
+            [piece] * 800,
+            [(*map(troupe.put, [piece] * 100), numpy.ones(10_000))],
+        ):
             with self.subTest(type(values[0]), count=len(values)):
-                self.assertEqual(sizes(*troupe.remote(lambda *all: list(all)).remote(*values).get(TIMEOUT)), sizes(*values))
-                self.assertEqual(troupe.remote(Runner).remote(*values).run.remote(sizes).get(TIMEOUT), sizes(*values))
+                self.assertEqual(
+                    sizes(*troupe.remote(lambda *all: list(all)).remote(*values).get(TIMEOUT)), sizes(*values)
+                )
+                self.assertEqual(
+                    troupe.remote(Runner).remote(*values).run.remote(sizes).get(TIMEOUT), sizes(*values)
+                )
 
     def test_large_arguments_of_a_detached_actor(self):
         detached = troupe.remote(Runner, lifetime="detached", name="large")
         actor = detached.remote(numpy.ones(2_000_000))
         self.addCleanup(troupe.kill, actor)
         self.assertEqual(actor.run.remote(lambda array: array).get(TIMEOUT).sum(), 2_000_000)
-        self.assertRaisesRegex(ValueError, "max_restarts must have at most", detached.options(max_restarts=1).remote, numpy.ones(2_000_000))
+        self.assertRaisesRegex(
+            ValueError,
+            "max_restarts must have at most",
+            detached.options(max_restarts=1).remote,
+            numpy.ones(2_000_000),
+        )
 
 
 if __name__ == "__main__":

@@ -20,11 +20,25 @@ class Concepts(ClusterCase):
         for page in filter(examples_of, PAGES):
             with self.subTest(page.name):
                 (script := self.work / f"{page.stem}_page.py").write_text("\n".join(examples_of(page)))
-                self.call("troupe", "run", "--local", "--cpus", "4", "--gpus", "1", sys.executable, script, PYTHONPATH=str(PACKAGES))
+                self.call(
+                    "troupe",
+                    "run",
+                    "--local",
+                    "--cpus",
+                    "4",
+                    "--gpus",
+                    "1",
+                    sys.executable,
+                    script,
+                    PYTHONPATH=str(PACKAGES),
+                )
 
     def test_a_page_with_only_cpp_examples_says_so(self):
         without_python = [page for page in PAGES if "```cpp" in page.read_text() and not examples_of(page)]
-        self.assertEqual([page.name for page in without_python if "only in C++" not in " ".join(page.read_text().split())], [])
+        self.assertEqual(
+            [page.name for page in without_python if "only in C++" not in " ".join(page.read_text().split())],
+            [],
+        )
 
 
 if __name__ == "__main__":

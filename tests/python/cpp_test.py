@@ -62,7 +62,10 @@ class Cpp(PeerCase):
     def test_the_counter_of_the_readme(self):
         counter = troupe.find("counter")
         first = counter.add.remote(0).get(TIMEOUT)
-        self.assertEqual(troupe.get([counter.add.remote(2) for _ in range(100)], timeout=TIMEOUT), list(range(first + 2, first + 202, 2)))
+        self.assertEqual(
+            troupe.get([counter.add.remote(2) for _ in range(100)], timeout=TIMEOUT),
+            list(range(first + 2, first + 202, 2)),
+        )
         with self.assertRaisesRegex(AttributeError, "Counter has no method 'subtract'; it has add"):
             counter.subtract.remote(1)
 
@@ -78,8 +81,16 @@ class Cpp(PeerCase):
             ("scaled", ([1],), r"takes 2 arguments \(\[float32\], float32\), got 1"),
             ("diagonal", (2**31,), "int32, from -2147483648 to 2147483647, got int 2147483648"),
             ("diagonal", (1.0,), "must be int32, got float 1.0"),
-            ("reversed", ({"name": "a", "points": [{"x": 1, "y": "2"}]},), r"parameter 1.points\[0\].y must be int32"),
-            ("reversed", ({"name": "a"},), r"Route, a dict with the keys \[name, points\], got the keys \['name'\]"),
+            (
+                "reversed",
+                ({"name": "a", "points": [{"x": 1, "y": "2"}]},),
+                r"parameter 1.points\[0\].y must be int32",
+            ),
+            (
+                "reversed",
+                ({"name": "a"},),
+                r"Route, a dict with the keys \[name, points\], got the keys \['name'\]",
+            ),
             ("reversed", (ROUTE | {"color": 1},), "got the keys"),
             ("same", ([1.0],), "must be an array or a tensor of numbers, got a list"),
             ("same", (numpy.array([1j]),), "unsupported DLPack dtype"),
@@ -97,13 +108,20 @@ class Cpp(PeerCase):
 
     def test_related_types_are_converted(self):
         point = dataclasses.make_dataclass("Point", ["x", "y"])
-        self.assertEqual(self.call("reversed", {"points": (point(3, numpy.int64(4)), point(1, 2)), "name": b"a"}), ROUTE)
+        self.assertEqual(
+            self.call("reversed", {"points": (point(3, numpy.int64(4)), point(1, 2)), "name": b"a"}), ROUTE
+        )
         for values in (range(3), numpy.arange(3), numpy.arange(6, dtype="f")[::2] / 2, troupe.put([0, 1, 2])):
             self.assertEqual(self.call("scaled", values, 2), [0.0, 2.0, 4.0])
 
     def test_overloads_and_templates(self):
-        self.assertEqual([self.call("kind", one) for one in (1, 1.0, "1", numpy.float32(1))], ["int", "double", "text", "double"])
-        self.assertEqual([repr(self.call("twice", one)) for one in (2, 2.0, troupe.put(2))], ["4", "4.0", "4"])
+        self.assertEqual(
+            [self.call("kind", one) for one in (1, 1.0, "1", numpy.float32(1))],
+            ["int", "double", "text", "double"],
+        )
+        self.assertEqual(
+            [repr(self.call("twice", one)) for one in (2, 2.0, troupe.put(2))], ["4", "4.0", "4"]
+        )
 
     def test_an_exception_has_its_cpp_type(self):
         with self.assertRaisesRegex(troupe.exceptions.TaskError, "std::out_of_range: too far") as raised:
@@ -111,14 +129,25 @@ class Cpp(PeerCase):
         self.assertEqual((raised.exception.type_name, raised.exception.cause), ("std::out_of_range", None))
 
     def test_a_stream(self):
-        self.assertEqual([ref.get() for ref in self.toolbox.diagonal.remote(200)], [{"x": i, "y": i} for i in range(200)])
+        self.assertEqual(
+            [ref.get() for ref in self.toolbox.diagonal.remote(200)], [{"x": i, "y": i} for i in range(200)]
+        )
 
     def test_tensors_keep_their_type_and_shape(self):
         arrays = [numpy.arange(24).astype(dtype).reshape(2, 3, 4) for dtype in "?bBhHiIqQefd"]
-        arrays += [arrays[-1].T, arrays[-1][::-1], numpy.zeros((0, 3)), numpy.array(5), numpy.arange(LARGE), numpy.ones(80 << 20, "u1")]
+        arrays += [
+            arrays[-1].T,
+            arrays[-1][::-1],
+            numpy.zeros((0, 3)),
+            numpy.array(5),
+            numpy.arange(LARGE),
+            numpy.ones(80 << 20, "u1"),
+        ]
         for array in arrays:
             result = self.call("same", array)
-            self.assertEqual((result.dtype, result.shape, result.flags.writeable), (array.dtype, array.shape, False))
+            self.assertEqual(
+                (result.dtype, result.shape, result.flags.writeable), (array.dtype, array.shape, False)
+            )
             self.assertTrue(numpy.array_equal(result, array))
 
     def test_a_stored_array_is_never_copied(self):
@@ -131,7 +160,9 @@ class Cpp(PeerCase):
 
     def test_results_of_cpp_are_arguments_for_python(self):
         unpack = troupe.remote(lambda route, nested: (route, troupe.get(nested[0]).sum()))
-        result = unpack.remote(self.toolbox.reversed.remote(ROUTE), [self.toolbox.same.remote(numpy.ones(LARGE))])
+        result = unpack.remote(
+            self.toolbox.reversed.remote(ROUTE), [self.toolbox.same.remote(numpy.ones(LARGE))]
+        )
         self.assertEqual(result.get(TIMEOUT), (ROUTE | {"points": ROUTE["points"][::-1]}, LARGE))
 
     def test_handles_of_cpp_actors_are_counted(self):
@@ -141,7 +172,9 @@ class Cpp(PeerCase):
 
         counter = self.call("new_counter")
         self.assertEqual(self.call("add_to", counter, 2), 2)
-        self.assertEqual(troupe.remote(lambda handle: handle.add.remote(3).get()).remote(counter).get(TIMEOUT), 5)
+        self.assertEqual(
+            troupe.remote(lambda handle: handle.add.remote(3).get()).remote(counter).get(TIMEOUT), 5
+        )
         self.assertEqual(counters(), 2)
         del counter
         wait_until(lambda: counters() == 1)
@@ -161,7 +194,10 @@ class Cpp(PeerCase):
         accounts = [troupe.find("accounts", key=key) for key in ("ada", "bob", "cy", b"ada")]
         self.assertEqual(len(set(accounts)), 3)
         accounts += [troupe.get(troupe.put(accounts[0])), pickle.loads(pickle.dumps(accounts[0]))]
-        self.assertEqual([troupe.get(account.deposit.remote(1), timeout=TIMEOUT) for account in accounts], [1, 1, 1, 2, 3, 4])
+        self.assertEqual(
+            [troupe.get(account.deposit.remote(1), timeout=TIMEOUT) for account in accounts],
+            [1, 1, 1, 2, 3, 4],
+        )
         with self.assertRaisesRegex(troupe.exceptions.TroupeError, "handle of one key"):
             troupe.kill(accounts[0])
 
@@ -169,12 +205,21 @@ class Cpp(PeerCase):
         for index, cls in enumerate(POLICIES):
             with self.subTest(index):
                 policy = cls.options(name=f"policy{index}").remote()
-                self.assertEqual(self.call("act_by_name", f"policy{index}", numpy.eye(300, dtype="f")).tolist(), list(range(300)))
+                self.assertEqual(
+                    self.call("act_by_name", f"policy{index}", numpy.eye(300, dtype="f")).tolist(),
+                    list(range(300)),
+                )
                 self.assertEqual(self.call("words_of", policy, 100), [*map(str, range(100))])
                 self.assertEqual(self.call("length_by", policy, ROUTE), "9")
                 # The field between the last two bars would hold a pickle.
-                self.assertRegex(self.call("length_by", policy, ROUTE | {"name": "raise"}), r"^KeyError\|'no such route'\|\|Traceback.*raise KeyError")
-                self.assertIn("the result must be int32, got str 'long'", self.call("length_by", policy, ROUTE | {"name": "text"}))
+                self.assertRegex(
+                    self.call("length_by", policy, ROUTE | {"name": "raise"}),
+                    r"^KeyError\|'no such route'\|\|Traceback.*raise KeyError",
+                )
+                self.assertIn(
+                    "the result must be int32, got str 'long'",
+                    self.call("length_by", policy, ROUTE | {"name": "text"}),
+                )
                 troupe.kill(policy)
 
     def test_a_missing_python_method_is_an_error_of_the_call(self):

@@ -36,13 +36,22 @@ class Actor:
 
 def run_trial(step, rest):
     out = Path(tempfile.mkdtemp(prefix="out-", dir=".")).resolve()
-    sweep = {"command": ["python3", "main.py", "trial", json.dumps(rest)], "method": "grid", "metric": {"name": "loss"},
-             "parameters": {"x": {"values": [1]}}, "troupe": {"node": step["node"]}}
+    sweep = {
+        "command": ["python3", "main.py", "trial", json.dumps(rest)],
+        "method": "grid",
+        "metric": {"name": "loss"},
+        "parameters": {"x": {"values": [1]}},
+        "troupe": {"node": step["node"]},
+    }
     file = Path(f"{out.name}.yaml")
     file.write_text(json.dumps(sweep))
-    run = subprocess.run(["troupe", "sweep", "run", file, "--out", out / "sweep"], capture_output=True, text=True, check=False)
+    run = subprocess.run(
+        ["troupe", "sweep", "run", file, "--out", out / "sweep"], capture_output=True, text=True, check=False
+    )
     reports = list(out.glob("sweep/trials/*/files/report.json"))
-    assert reports, run.stdout + run.stderr + "".join(log.read_text() for log in out.glob("sweep/trials/*/log"))
+    assert reports, (
+        run.stdout + run.stderr + "".join(log.read_text() for log in out.glob("sweep/trials/*/log"))
+    )
     return json.loads(reports[0].read_text())
 
 
@@ -56,7 +65,11 @@ def start_chain(chain):
     step, *rest = chain
     if step["kind"] == "trial":
         return run_trial(step, rest)
-    options = {"node": step["node"], "cpus": step.get("cpus", 0), "runtime_env": {"env_vars": step["variables"]}}
+    options = {
+        "node": step["node"],
+        "cpus": step.get("cpus", 0),
+        "runtime_env": {"env_vars": step["variables"]},
+    }
     if step["kind"] == "function":
         return troupe.remote(continue_chain, **options).remote(rest).get()
     actor = troupe.remote(Actor, **options).remote()
@@ -65,7 +78,9 @@ def start_chain(chain):
 
 def main(role, chain, runtime_env="null"):
     if role == "trial":
-        Path(os.environ["TROUPE_TRIAL_DIR"], "report.json").write_text(json.dumps(continue_chain(json.loads(chain))))
+        Path(os.environ["TROUPE_TRIAL_DIR"], "report.json").write_text(
+            json.dumps(continue_chain(json.loads(chain)))
+        )
         print("loss=1")
     else:
         troupe.init(runtime_env=json.loads(runtime_env))

@@ -45,7 +45,9 @@ def produce(shape, kinds, is_random):
     parts = [make_part(kind, run) for kind in kinds]
     if shape == "array":
         return make_part("large", run)
-    return [*map(troupe.put, parts)] if shape == "puts" else [*parts, time.time()] if shape == "timed" else parts
+    return (
+        [*map(troupe.put, parts)] if shape == "puts" else [*parts, time.time()] if shape == "timed" else parts
+    )
 
 
 def produce_items(*arguments):
@@ -56,7 +58,9 @@ def submit(shape, kinds, is_random):
     """Returns references whose values must all come from one run."""
     if shape == "generator":
         return list(troupe.remote(produce_items, **ON_SPOT).remote(shape, kinds, is_random))
-    made = troupe.remote(produce, num_returns=len(kinds) if shape == "returns" else 1, **ON_SPOT).remote(shape, kinds, is_random)
+    made = troupe.remote(produce, num_returns=len(kinds) if shape == "returns" else 1, **ON_SPOT).remote(
+        shape, kinds, is_random
+    )
     if shape == "passed on":
         return [troupe.remote(lambda parts: [*parts, *runs_in(parts)], **ON_SPOT).remote(made)]
     return made if shape == "returns" else [made]
@@ -72,7 +76,11 @@ class GeneratedLosses(ClusterCase):
         self.addCleanup(troupe.shutdown)
         generator, programs = random.Random(SEED), []
         for _ in range(CALLS):
-            plan = generator.choice(SHAPES), generator.sample(["large", *generator.choices(PARTS, k=2)], 3), generator.random() < 0.7
+            plan = (
+                generator.choice(SHAPES),
+                generator.sample(["large", *generator.choices(PARTS, k=2)], 3),
+                generator.random() < 0.7,
+            )
             refs = submit(*plan)
             troupe.wait(refs, num_returns=len(refs), timeout=TIMEOUT)
             # A reader on the same node leaves no copy behind.
@@ -86,9 +94,16 @@ class GeneratedLosses(ClusterCase):
             shape, _, is_random = plan
             with self.subTest(plan):
                 try:
-                    runs = read_elsewhere.remote(*refs).get(TIMEOUT) if generator.random() < 0.5 else runs_in(refs)
+                    runs = (
+                        read_elsewhere.remote(*refs).get(TIMEOUT)
+                        if generator.random() < 0.5
+                        else runs_in(refs)
+                    )
                 except troupe.exceptions.ObjectLostError:
-                    self.assertTrue(shape == "generator" or (is_random and shape in ("returns", "puts")), "it could be recomputed")
+                    self.assertTrue(
+                        shape == "generator" or (is_random and shape in ("returns", "puts")),
+                        "it could be recomputed",
+                    )
                 else:
                     self.assertEqual(len(runs | seen), 1)
 

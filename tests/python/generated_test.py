@@ -57,18 +57,49 @@ def digest(value):
     if isinstance(value, numpy.ndarray):
         value = value.astype(value.dtype.newbyteorder("="))  # NumPy's own pickles may swap the bytes.
         return f"{value.dtype} {value.shape} {hashlib.sha1(repr(value.tolist()).encode() if value.dtype == object else value.tobytes()).hexdigest()}"
-    parts = map(digest, value.items() if isinstance(value, dict) else value) if isinstance(value, dict | list | tuple) else [ascii(value)]
+    parts = (
+        map(digest, value.items() if isinstance(value, dict) else value)
+        if isinstance(value, dict | list | tuple)
+        else [ascii(value)]
+    )
     return f"{type(value).__name__} {hashlib.sha1(' '.join(parts).encode()).hexdigest()}"
 
 
 def make_value(generator, references, depth=0):
     size = generator.choice([0, 3, 9000, 40_000])
-    array = numpy.arange(2 * size).astype(generator.choice(["f", ">i4", "u1", "c16", "M8[s]", "U2"])).reshape(2, size)
-    leaves = [None, True, 0, -(2**63), 2**63, -0.0, "", "é\ud800", "a" * 3 * size, b"\0" * 3 * size, bytearray(size), array, array.T, array[:, ::2], array[1], numpy.array([{}, 1])]
+    array = (
+        numpy.arange(2 * size)
+        .astype(generator.choice(["f", ">i4", "u1", "c16", "M8[s]", "U2"]))
+        .reshape(2, size)
+    )
+    leaves = [
+        None,
+        True,
+        0,
+        -(2**63),
+        2**63,
+        -0.0,
+        "",
+        "é\ud800",
+        "a" * 3 * size,
+        b"\0" * 3 * size,
+        bytearray(size),
+        array,
+        array.T,
+        array[:, ::2],
+        array[1],
+        numpy.array([{}, 1]),
+    ]
     if depth < 2 and generator.random() < 0.5:
         first, second = (make_value(generator, references, depth + 1) for _ in range(2))
-        return generator.choice([[first, second], (first,), {"key": first, 2: second}, Pair(first, second), [first] * 3])
-    return generator.choice(references) if references and generator.random() < 0.4 else leaves[generator.randrange(len(leaves))]
+        return generator.choice(
+            [[first, second], (first,), {"key": first, 2: second}, Pair(first, second), [first] * 3]
+        )
+    return (
+        generator.choice(references)
+        if references and generator.random() < 0.4
+        else leaves[generator.randrange(len(leaves))]
+    )
 
 
 def combine(mode, first, second=None):
@@ -104,8 +135,16 @@ class Serial:
         def value_of(one):
             return one.get() if isinstance(one, Local) else one
 
-        whole = Local(lambda: function(*[value_of(one) for one in args], **{name: value_of(one) for name, one in kwargs.items()}))
-        return [whole] if results == 1 else [Local(lambda index=index: whole.get()[index]) for index in range(results)]
+        whole = Local(
+            lambda: function(
+                *[value_of(one) for one in args], **{name: value_of(one) for name, one in kwargs.items()}
+            )
+        )
+        return (
+            [whole]
+            if results == 1
+            else [Local(lambda index=index: whole.get()[index]) for index in range(results)]
+        )
 
     def spawn(self, cls, value):
         return Log(value)
@@ -142,8 +181,16 @@ def run_program(seed, system):
     generator, references, actors = random.Random(seed), [], []
     for _ in range(STEPS):
         first, second = (make_value(generator, references[-6:]) for _ in range(2))
-        arguments = generator.choice([1, 1, 2]), generator.choice(["echo", "digest", "digest", "digest", "raise"]), first
-        action = generator.choice(["put", "run", "run", "call", "call", "call", "stream"]) if len(actors) == 2 else "spawn"
+        arguments = (
+            generator.choice([1, 1, 2]),
+            generator.choice(["echo", "digest", "digest", "digest", "raise"]),
+            first,
+        )
+        action = (
+            generator.choice(["put", "run", "run", "call", "call", "call", "stream"])
+            if len(actors) == 2
+            else "spawn"
+        )
         if action == "spawn":
             actors.append(system.spawn([Log, AsyncLog][len(actors)], [first]))
         elif action == "put":
@@ -180,7 +227,11 @@ def use_process(habit, seed):
         return lambda: signal.raise_signal(signal.SIGUSR1) or received
     if habit == "loop":
         asyncio.set_event_loop(loop := asyncio.new_event_loop())
-        return lambda: (asyncio.get_event_loop() is loop, loop.run_until_complete(asyncio.sleep(0, seed)), loop.close())
+        return lambda: (
+            asyncio.get_event_loop() is loop,
+            loop.run_until_complete(asyncio.sleep(0, seed)),
+            loop.close(),
+        )
     if habit == "thread":
         return lambda: threading.current_thread() is threading.main_thread()
     large = random.Random(seed).choice([b"b", "s", bytearray(b"a")]) * 150_000
@@ -190,19 +241,26 @@ def use_process(habit, seed):
 def children_of(seed, depth):
     """Returns the kind and the seed of each child."""
     generator = random.Random(seed)
-    kinds = generator.choices(["function"] * 4 + ["generator", "method", "constructor"], k=generator.randint(1, 2) if depth else 0)
+    kinds = generator.choices(
+        ["function"] * 4 + ["generator", "method", "constructor"], k=generator.randint(1, 2) if depth else 0
+    )
     return [(kind, generator.getrandbits(48)) for kind in kinds]
 
 
 def grow(habits, seed, depth):
     """Waits for its children between changing its process and looking at it."""
     readers = [use_process(habit, seed) for habit in habits]
-    results = troupe.get([start_call(kind, habits, child, depth - 1) for kind, child in children_of(seed, depth)])
+    results = troupe.get(
+        [start_call(kind, habits, child, depth - 1) for kind, child in children_of(seed, depth)]
+    )
     return [[read() for read in readers], *results]
 
 
 def grow_serially(habits, seed, depth):
-    return [[use_process(habit, seed)() for habit in habits], *(grow_serially(habits, child, depth - 1) for _, child in children_of(seed, depth))]
+    return [
+        [use_process(habit, seed)() for habit in habits],
+        *(grow_serially(habits, child, depth - 1) for _, child in children_of(seed, depth)),
+    ]
 
 
 def grow_as_item(*arguments):
@@ -224,16 +282,26 @@ def start_call(kind, *arguments):
         (item,) = troupe.remote(grow_as_item, cpus=0).remote(*arguments)
         return item
     actors = troupe.remote(Grower)
-    return actors.remote().result.remote(*arguments) if kind == "method" else actors.remote(*arguments).result.remote()
+    return (
+        actors.remote().result.remote(*arguments)
+        if kind == "method"
+        else actors.remote(*arguments).result.remote()
+    )
 
 
 class Generated(unittest.TestCase):
     def test_each_call_has_a_process_to_itself(self):
         for index in range(TREES):
             generator = random.Random(f"{SEED} {index}")
-            tree = sorted({HABITS[index % len(HABITS)], generator.choice(HABITS)}), generator.getrandbits(48), DEPTH
+            tree = (
+                sorted({HABITS[index % len(HABITS)], generator.choice(HABITS)}),
+                generator.getrandbits(48),
+                DEPTH,
+            )
             with self.subTest(tree):
-                self.assertEqual(digest(start_call("function", *tree).get(TIMEOUT)), digest(grow_serially(*tree)))
+                self.assertEqual(
+                    digest(start_call("function", *tree).get(TIMEOUT)), digest(grow_serially(*tree))
+                )
 
     def test_programs_match_a_serial_run(self):
         for index in range(PROGRAMS):

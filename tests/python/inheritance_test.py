@@ -39,7 +39,13 @@ def generate_chains(generator):
             missing = [pair for pair in missing if pair != (parent, kind)]
             host = HOSTS[host == "near"] if is_new else generator.choice(HOSTS)
             names = [] if kind == "trial" else generator.sample("ABC", generator.randrange(3))
-            chain.append({"kind": kind, "node": host, "variables": {f"CHAIN_{name}": f"{kind} = {len(chain)}" for name in names}})
+            chain.append(
+                {
+                    "kind": kind,
+                    "node": host,
+                    "variables": {f"CHAIN_{name}": f"{kind} = {len(chain)}" for name in names},
+                }
+            )
             parent = kind
         yield root, chain
 
@@ -50,7 +56,12 @@ def expected_reports(root, chain):
     variables = {"CHAIN_SHELL": "exported"} | ({"CHAIN_A": root} if has_context else {})
     for step in chain:
         variables = variables | step["variables"]
-        yield {"host": step["node"], "directory": "of the project", "variables": variables, "packages": [has_context] * 2}
+        yield {
+            "host": step["node"],
+            "directory": "of the project",
+            "variables": variables,
+            "packages": [has_context] * 2,
+        }
 
 
 @unittest.skipUnless(os.geteuid() == 0 and can_create_namespace("mount"), "needs root and mount namespaces")
@@ -67,13 +78,26 @@ class TwoHosts(ClusterCase):
         (self.directory / "users").mkdir()
         self.env["TEST_HOST_FILE"] = str(self.directory / "users/host")
         self.write_project()
-        self.env |= {"TROUPE_HEAD": self.head.address, "TROUPE_TOKEN": (self.directory / "home/token").read_text().strip(),
-                     "TROUPE_HOME": str(self.local), "TMPDIR": str(self.local), "PATH": f"{Path(sys.executable).parent}:{self.env['PATH']}"}
+        self.env |= {
+            "TROUPE_HEAD": self.head.address,
+            "TROUPE_TOKEN": (self.directory / "home/token").read_text().strip(),
+            "TROUPE_HOME": str(self.local),
+            "TMPDIR": str(self.local),
+            "PATH": f"{Path(sys.executable).parent}:{self.env['PATH']}",
+        }
         self.nodes = {}
         for host in HOSTS:
             setup = f"mount -t tmpfs -o mode=700 none local && mount -t tmpfs -o mode=755 none users && printf {host} > users/host"
             setup += " && mount -t tmpfs none project" if host == "far" else ""
-            self.nodes[host] = self.start_node("--name", host, "--cpus", "8", "--users-dir", self.directory / "users", prefix=in_namespace("mount", setup))
+            self.nodes[host] = self.start_node(
+                "--name",
+                host,
+                "--cpus",
+                "8",
+                "--users-dir",
+                self.directory / "users",
+                prefix=in_namespace("mount", setup),
+            )
         self.work = self.project
 
     def write_project(self):
@@ -86,7 +110,9 @@ class TwoHosts(ClusterCase):
         with zipfile.ZipFile(self.project / WHEEL, "w") as wheel:
             wheel.writestr("kit.py", "")
             wheel.writestr("kit-1.dist-info/METADATA", "Metadata-Version: 2.1\nName: kit\nVersion: 1\n")
-            wheel.writestr("kit-1.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n")
+            wheel.writestr(
+                "kit-1.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
+            )
             wheel.writestr("kit-1.dist-info/RECORD", "")
 
     def files_of(self, host, pattern):
@@ -95,8 +121,19 @@ class TwoHosts(ClusterCase):
     def command_of(self, root, chain, *job_options):
         command = ("python3", "main.py", root, json.dumps(chain))
         if root == "program":
-            return *command, json.dumps({"working_dir": ".", "pip": "requirements.txt", "env_vars": {"CHAIN_A": "program"}})
-        options = ("--node", "near", "--upload-workdir", "--pip", "requirements.txt", "--env", "CHAIN_A=job", *job_options)
+            return *command, json.dumps(
+                {"working_dir": ".", "pip": "requirements.txt", "env_vars": {"CHAIN_A": "program"}}
+            )
+        options = (
+            "--node",
+            "near",
+            "--upload-workdir",
+            "--pip",
+            "requirements.txt",
+            "--env",
+            "CHAIN_A=job",
+            *job_options,
+        )
         return "troupe", "job", "submit", "--wait", *options, "--", *command
 
     def run_chain(self, root, chain, *job_options):
@@ -112,20 +149,38 @@ class TwoHosts(ClusterCase):
             with self.subTest(root=root, chain=chain):
                 self.assertEqual(self.run_chain(root, chain), list(expected_reports(root, chain)))
         for host in HOSTS:
-            self.assertEqual(len(self.files_of(host, "environments/*/complete")), 1, "a host installs the packages once")
-            wait_until(lambda host=host: not self.files_of(host, "nodes/*/scratch/*-upload-*"), "the copies to be removed")
+            self.assertEqual(
+                len(self.files_of(host, "environments/*/complete")), 1, "a host installs the packages once"
+            )
+            wait_until(
+                lambda host=host: not self.files_of(host, "nodes/*/scratch/*-upload-*"),
+                "the copies to be removed",
+            )
 
     def test_the_account_of_a_user_builds_the_environment(self):
         self.directory.chmod(0o755)
         # The build directory may be private.
         shutil.copytree(PACKAGES, self.directory / "python", ignore=shutil.ignore_patterns("bin"))
         token = self.call("troupe", "user", "add", "alice", "--account", "61401:61401").splitlines()[0]
-        self.env |= {"TROUPE_TOKEN": token, "PYTHONPATH": str(self.directory / "python"), "TMPDIR": "/tmp", "HOME": str(self.directory)}
-        chain = [{"kind": "actor", "node": "far", "variables": {"CHAIN_B": "b"}}, {"kind": "function", "node": "near", "variables": {}}]
+        self.env |= {
+            "TROUPE_TOKEN": token,
+            "PYTHONPATH": str(self.directory / "python"),
+            "TMPDIR": "/tmp",
+            "HOME": str(self.directory),
+        }
+        chain = [
+            {"kind": "actor", "node": "far", "variables": {"CHAIN_B": "b"}},
+            {"kind": "function", "node": "near", "variables": {}},
+        ]
         for root in ROOTS:
             self.assertEqual(self.run_chain(root, chain), list(expected_reports(root, chain)))
-        self.assertEqual([file.stat().st_uid for file in self.files_of("far", "../users/*/environments/*/complete")], [61401])
-        wait_until(lambda: not self.files_of("far", "../users/*/scratch/*-upload-*"), "the copies to be removed")
+        self.assertEqual(
+            [file.stat().st_uid for file in self.files_of("far", "../users/*/environments/*/complete")],
+            [61401],
+        )
+        wait_until(
+            lambda: not self.files_of("far", "../users/*/scratch/*-upload-*"), "the copies to be removed"
+        )
 
     def test_a_program_takes_over_only_a_copy_that_is_unchanged(self):
         script = self.script("""
@@ -146,37 +201,56 @@ class TwoHosts(ClusterCase):
         times = []
         for change in ("", "data/marker", "new", ""):
             times.append(re.search(r"copied at (\d+)", self.call(*script, change))[1])
-            wait_until(lambda: not self.files_of("far", "nodes/*/scratch/*-upload-*"), "the copy to be retired")
-        self.assertEqual([earlier == later for earlier, later in itertools.pairwise(times)], [True, False, False])
+            wait_until(
+                lambda: not self.files_of("far", "nodes/*/scratch/*-upload-*"), "the copy to be retired"
+            )
+        self.assertEqual(
+            [earlier == later for earlier, later in itertools.pairwise(times)], [True, False, False]
+        )
 
     def test_a_failed_installation_fails_the_call_with_the_messages_of_pip(self):
-        output = self.call(*self.script("""
+        output = self.call(
+            *self.script("""
             with open("included.txt", "w") as file:
                 print("--no-index\\nabsent-package", file=file)
             troupe.init(runtime_env={"working_dir": ".", "pip": ["--no-index", "-r included.txt"]})
             troupe.remote(os.getpid, max_retries=0).remote().get()
-        """), status=1)
-        self.assertRegex(output, "(?s)on node .*cannot install the Python packages.*No matching distribution found for absent-package")
+        """),
+            status=1,
+        )
+        self.assertRegex(
+            output,
+            "(?s)on node .*cannot install the Python packages.*No matching distribution found for absent-package",
+        )
 
     def test_each_host_enters_the_image_of_a_job(self):
         programs = self.directory / "programs"
         programs.mkdir()
-        (programs / "apptainer").write_text(textwrap.dedent("""\
+        (programs / "apptainer").write_text(
+            textwrap.dedent("""\
             #!/bin/sh
             while [ "$1" != tools.sif ]; do shift; done
             shift
             echo "$1" >>"$TROUPE_HOME/entered"
             CHAIN_IMAGE=$(cat "$TEST_HOST_FILE") PATH=${APPTAINERENV_PATH:-$PATH} exec "$@"
-        """))
+        """)
+        )
         (programs / "apptainer").chmod(0o755)
         self.env["PATH"] = f"{programs}:{self.env['PATH']}"
-        chain = [{"kind": "actor", "node": "far", "variables": {}}, {"kind": "function", "node": "near", "variables": {}}]
+        chain = [
+            {"kind": "actor", "node": "far", "variables": {}},
+            {"kind": "function", "node": "near", "variables": {}},
+        ]
         expected = list(expected_reports("job", chain))
         for report in expected:
             report["variables"] = report["variables"] | {"CHAIN_IMAGE": report["host"]}
         self.assertEqual(self.run_chain("job", chain, "--image", "tools.sif"), expected)
         [entered] = self.files_of("far", "entered")
-        self.assertEqual(len(entered.read_text().splitlines()), 2, "one container installs the packages, and one runs the workers")
+        self.assertEqual(
+            len(entered.read_text().splitlines()),
+            2,
+            "one container installs the packages, and one runs the workers",
+        )
 
     def test_each_kind_of_child_is_listed_accounted_and_limited_with_its_root(self):
         queues = self.directory / "queues.yaml"
@@ -189,9 +263,14 @@ class TwoHosts(ClusterCase):
             command = self.command_of(root, chain, *("--queue", "lab") * (root == "job"))
             roots.append(self.start(*command, **({"TROUPE_QUEUE": "lab"} if root == "program" else {})))
         parked = self.directory / "parked"
-        wait_until(lambda: parked.exists() and len(parked.read_text().split()) == len(roots), lambda: "".join(one.output() for one in roots))
+        wait_until(
+            lambda: parked.exists() and len(parked.read_text().split()) == len(roots),
+            lambda: "".join(one.output() for one in roots),
+        )
 
-        listed = [json.loads(line) for line in self.call("troupe", "job", "list", "--active", "--json").splitlines()]
+        listed = [
+            json.loads(line) for line in self.call("troupe", "job", "list", "--active", "--json").splitlines()
+        ]
         self.assertGreaterEqual(len(listed), len(roots))
         self.assertEqual({(job["user"], job["queue"]) for job in listed}, {("ada", "lab")})
         self.assertEqual(self.accounted(), [("ada", "lab")])
@@ -201,9 +280,15 @@ class TwoHosts(ClusterCase):
             if job["kind"] != "program":
                 self.call("troupe", "job", "update", job["job"], "--time-limit", "1s")
         for pid in parked.read_text().split():
-            wait_until(lambda pid=pid: not Path("/proc", pid).exists(), f"the last descendant {pid} to reach the time limit")
+            wait_until(
+                lambda pid=pid: not Path("/proc", pid).exists(),
+                f"the last descendant {pid} to reach the time limit",
+            )
         self.call("troupe", "job", "stop", "--user", "ada", "--force")
-        wait_until(lambda: all(actor["phase"] == "dead" for actor in self.listed("actors")), lambda: str(self.listed("actors")))
+        wait_until(
+            lambda: all(actor["phase"] == "dead" for actor in self.listed("actors")),
+            lambda: str(self.listed("actors")),
+        )
         self.assertEqual(self.accounted(), [("ada", "lab")])
 
     def test_a_program_stays_in_the_queue_of_its_job_after_the_job_has_ended(self):
@@ -222,7 +307,8 @@ class TwoHosts(ClusterCase):
         return [(row["user"], row["queue"]) for row in usage]
 
     def test_variables_apply_from_the_start_of_a_worker_and_are_not_listed(self):
-        output = self.call(*self.script("""
+        output = self.call(
+            *self.script("""
             import subprocess, sys
             troupe.init(runtime_env={"working_dir": ".", "env_vars": {"KEY": "made-up", "LONGER": "${TMPDIR}:${ABSENT}x"}})
             assert "KEY" not in os.environ
@@ -234,12 +320,14 @@ class TwoHosts(ClusterCase):
             assert Worker.remote().look.remote().get() == ("made-up-too", os.environ["TMPDIR"] + ":x", 0, True)
             for arguments in (["list", "actors", "--json"], ["status", "--json"], ["job", "list", "--json"]):
                 subprocess.run(["troupe", *arguments], check=True)
-        """))
+        """)
+        )
         self.assertIn("named", output)
         self.assertNotIn("made-up", output)
 
     def test_what_is_not_supported_is_refused_by_name(self):
-        self.call(*self.script("""
+        self.call(
+            *self.script("""
             import unittest
             refuses = unittest.TestCase().assertRaisesRegex
             for given, error, text in [({"conda": "base"}, ValueError, "'conda'"), ({"working_dir": "s3://a/b.zip"}, ValueError, "working_dir"),
@@ -250,7 +338,8 @@ class TwoHosts(ClusterCase):
             refuses(ValueError, "CUDA_VISIBLE_DEVICES", troupe.remote, os.getpid, runtime_env={"env_vars": {"CUDA_VISIBLE_DEVICES": "0"}})
             assert not troupe.is_initialized()
             troupe.remote(os.getpid, runtime_env=None).remote().get()
-        """))
+        """)
+        )
 
 
 if __name__ == "__main__":

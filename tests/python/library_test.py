@@ -20,7 +20,11 @@ LARGE = 1 << 20
 
 def without_types(function):
     """Returns the name of a parsed function, the parameters that can be passed by name, and the number of defaults."""
-    return function.name, [parameter.arg for parameter in function.args.args + function.args.kwonlyargs], len(function.args.defaults)
+    return (
+        function.name,
+        [parameter.arg for parameter in function.args.args + function.args.kwonlyargs],
+        len(function.args.defaults),
+    )
 
 
 def mapped_file(array):
@@ -38,7 +42,13 @@ class Rank:
     def run(self, group):
         group.join()
         own = numpy.full(3, group.rank + 1.0)
-        total, all_values, part, exchanged, first = own.copy(), numpy.empty(6), numpy.empty(3), numpy.empty(6), own.copy()
+        total, all_values, part, exchanged, first = (
+            own.copy(),
+            numpy.empty(6),
+            numpy.empty(3),
+            numpy.empty(6),
+            own.copy(),
+        )
         group.all_reduce(total)
         group.all_gather(own, all_values)
         group.reduce_scatter(all_values, part, "max")
@@ -75,10 +85,23 @@ class Library(unittest.TestCase):
 
     def test_jobs(self):
         client, output = troupe.jobs.Client(), {False: "", True: ""}
-        job = client.submit(["sh", "-c", "echo $WORD; echo bad >&2; exit 3"], name="first", env={"WORD": "grüß"}, cpus=0.5, time_limit=600)
+        job = client.submit(
+            ["sh", "-c", "echo $WORD; echo bad >&2; exit 3"],
+            name="first",
+            env={"WORD": "grüß"},
+            cpus=0.5,
+            time_limit=600,
+        )
         status = client.watch(job, lambda text, is_error: output.update({is_error: output[is_error] + text}))
-        self.assertEqual((status.name, status.state, status.exit_status, output), ("first", "failed", 3, {False: "grüß\n", True: "bad\n"}))
-        held = client.submit([sys.executable, "-c", "import troupe; assert troupe.remote(abs).remote(-1).get() == 1"], hold=True, after_any=[job])
+        self.assertEqual(
+            (status.name, status.state, status.exit_status, output),
+            ("first", "failed", 3, {False: "grüß\n", True: "bad\n"}),
+        )
+        held = client.submit(
+            [sys.executable, "-c", "import troupe; assert troupe.remote(abs).remote(-1).get() == 1"],
+            hold=True,
+            after_any=[job],
+        )
         with self.assertRaises(TimeoutError):
             client.wait(held, timeout=0.01)
         self.assertTrue(client.release(held))
@@ -100,11 +123,18 @@ class Library(unittest.TestCase):
                 assert self.last.get(thread, -1) == number - 1
                 self.last[thread] = number
 
-        journal, identity, barrier = troupe.remote(Journal).remote(), troupe.remote(lambda number: number), threading.Barrier(4)
+        journal, identity, barrier = (
+            troupe.remote(Journal).remote(),
+            troupe.remote(lambda number: number),
+            threading.Barrier(4),
+        )
 
         def work(thread):
             barrier.wait(TIMEOUT)
-            refs = [journal.add.remote(thread, identity.remote(number) if number % 7 == 0 else number) for number in range(500)]
+            refs = [
+                journal.add.remote(thread, identity.remote(number) if number % 7 == 0 else number)
+                for number in range(500)
+            ]
             return troupe.get(troupe.wait(refs, num_returns=500, timeout=TIMEOUT)[0])
 
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
@@ -198,7 +228,10 @@ class Library(unittest.TestCase):
         gate = Gate.remote()
         pending = gate.wait.remote()
         (returned,) = gate.keep.remote(troupe.put([pending])).get(TIMEOUT)
-        self.assertEqual((returned, troupe.wait([returned], timeout=0)[0], gate.own_items.remote().get(TIMEOUT)), (pending, [], [1]))
+        self.assertEqual(
+            (returned, troupe.wait([returned], timeout=0)[0], gate.own_items.remote().get(TIMEOUT)),
+            (pending, [], [1]),
+        )
         gate.open.remote()
         with self.assertRaisesRegex(KeyError, "late"):
             returned.get(TIMEOUT)
@@ -225,7 +258,9 @@ class Library(unittest.TestCase):
         throw = troupe.remote(Raiser).remote().throw
         with self.assertRaises(Slotted) as raised:
             throw.remote(slotted).get(TIMEOUT)
-        self.assertEqual((raised.exception.code, [one[:9] for one in raised.exception.args]), (3, ["<not sent"] * 2))
+        self.assertEqual(
+            (raised.exception.code, [one[:9] for one in raised.exception.args]), (3, ["<not sent"] * 2)
+        )
         with self.assertRaisesRegex(troupe.exceptions.TaskError, "by hand"):
             throw.remote(lambda: troupe.exceptions.TaskError("by hand")).get(TIMEOUT)
         with self.assertRaisesRegex(troupe.exceptions.TaskError, "StopIteration"):
@@ -241,7 +276,14 @@ class Library(unittest.TestCase):
         stubs = (PACKAGES / "troupe/_native.pyi").read_text()
         for name, value in vars(troupe._native).items():
             if not name.startswith("_") and name != "Job":
-                for member in [name, *(one for one in (vars(value) if isinstance(value, type) else ()) if not one.startswith("_"))]:
+                for member in [
+                    name,
+                    *(
+                        one
+                        for one in (vars(value) if isinstance(value, type) else ())
+                        if not one.startswith("_")
+                    ),
+                ]:
                     self.assertRegex(stubs, rf"(?m)^ *(def |class )?{member}\b")
 
     def test_the_extension_has_what_the_stubs_of_public_classes_declare(self):
@@ -250,7 +292,9 @@ class Library(unittest.TestCase):
         for cls in (node for node in stubs.body if isinstance(node, ast.ClassDef) and node.name in public):
             for declared in cls.body[1:] if ast.get_docstring(cls) else cls.body:
                 is_function = isinstance(declared, ast.FunctionDef)
-                member = getattr(getattr(troupe._native, cls.name), declared.name if is_function else declared.target.id)
+                member = getattr(
+                    getattr(troupe._native, cls.name), declared.name if is_function else declared.target.id
+                )
                 if is_function and declared.args.args[1:]:
                     signature = member.__doc__.splitlines()[0]
                     (bound,) = ast.parse(f"def {signature}: ...").body

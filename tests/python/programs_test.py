@@ -38,29 +38,39 @@ class ProgramCase(ClusterCase):
 class OwnCluster(ProgramCase):
     def test_the_first_call_starts_a_cluster_that_ends_with_the_program(self):
         (self.work / "helpers.py").write_text("def double(x): return 2 * x")
-        output = self.call(*self.script("""
+        output = self.call(
+            *self.script("""
             import helpers
             worker = Worker.remote()
             worker.say.remote("without a newline").get()
             print("result", troupe.remote(lambda: helpers.double(21)).remote().get(), "pid", worker.pid.remote().get())
             worker.sleep.remote()
             threading.Thread(target=worker.sleep.remote().future, daemon=True).start()
-        """), cwd="/")
+        """),
+            cwd="/",
+        )
         self.assertIn("without a newline", output)
         pid = output.partition("result 42 pid ")[2].split()[0]
         wait_until(lambda: self.call("sh", "-c", f"grep -qs . /proc/{pid}/cmdline || echo gone"))
 
     def test_each_library_is_an_attribute_of_the_package(self):
-        self.call(sys.executable, "-c", "import troupe; troupe.serve.deployment, troupe.train.report, troupe.tune.Tuner")
+        self.call(
+            sys.executable,
+            "-c",
+            "import troupe; troupe.serve.deployment, troupe.train.report, troupe.tune.Tuner",
+        )
 
     def test_code_without_a_file_reaches_the_workers(self):
         process = self.start(sys.executable, "-")
-        process.stdin.write(b"import troupe\nclass Shift:\n by = 2\n def __call__(self, x): return x + self.by\nprint(troupe.remote(Shift()).remote(40).get())")
+        process.stdin.write(
+            b"import troupe\nclass Shift:\n by = 2\n def __call__(self, x): return x + self.by\nprint(troupe.remote(Shift()).remote(40).get())"
+        )
         process.stdin.close()
         self.assertIn("42", self.finish(process))
 
     def test_a_second_session_refuses_the_handles_of_the_first(self):
-        output = self.call(*self.script("""
+        output = self.call(
+            *self.script("""
             square = troupe.remote(lambda x: x * x)
             old = []
             for session in range(3):
@@ -78,11 +88,15 @@ class OwnCluster(ProgramCase):
                 waiter.start()
                 troupe.shutdown()
                 waiter.join()
-        """))
+        """)
+        )
         self.assertEqual(output.count("troupe.shutdown() has ended the connection"), 4, output)
 
     def test_a_forked_child_leaves_the_cluster_to_its_parent(self):
-        self.assertIn("start method", self.call(*self.script("""
+        self.assertIn(
+            "start method",
+            self.call(
+                *self.script("""
             troupe.init(num_cpus=1)
             worker = Worker.remote()
             pid = worker.pid.remote().get()
@@ -93,11 +107,16 @@ class OwnCluster(ProgramCase):
                     print(error)
                 sys.exit(0)
             assert os.waitpid(child, 0)[1] == 0 and worker.pid.remote().get() == pid
-        """)))
+        """)
+            ),
+        )
 
     def test_ctrl_c_interrupts_each_wait_and_no_wait_holds_the_gil(self):
         # The signal comes from a thread, which can run only while the main thread waits without the GIL.
-        self.assertIn("interrupted 9", self.call(*self.script("""
+        self.assertIn(
+            "interrupted 9",
+            self.call(
+                *self.script("""
             import asyncio
             troupe.init(num_cpus=1)
             sys.setswitchinterval(1000)
@@ -117,7 +136,9 @@ class OwnCluster(ProgramCase):
                 except KeyboardInterrupt:
                     count += 1
             print("interrupted", count)
-        """)))
+        """)
+            ),
+        )
 
 
 class SharedCluster(ProgramCase):
@@ -127,14 +148,18 @@ class SharedCluster(ProgramCase):
         self.start_node("--name", "first", "--gpus", "2", "--users-dir", self.directory / "users")
 
     def test_the_tools_show_a_python_actor(self):
-        program = self.start(*self.script("""
+        program = self.start(
+            *self.script("""
             worker = Worker.options(name="worker", gpus=1).remote()
             worker.say.remote("hello from Python\\n").get()
             print("devices", troupe.remote(gpus=1)(lambda: os.environ["CUDA_VISIBLE_DEVICES"]).remote().get())
             input()
-        """))
+        """)
+        )
         wait_for_output(program, "devices 1", TIMEOUT)
-        self.assertIn(("worker", "Worker"), [(actor["name"], actor["class"]) for actor in self.listed("actors")])
+        self.assertIn(
+            ("worker", "Worker"), [(actor["name"], actor["class"]) for actor in self.listed("actors")]
+        )
         self.assertIn("program.py", self.call("troupe", "list", "jobs"))
         self.assertIn('"command":["program.py"]', self.call("troupe", "job", "list", "--json"))
         self.assertIn("hello from Python", self.call("troupe", "logs", "worker"))
@@ -142,23 +167,31 @@ class SharedCluster(ProgramCase):
         wait_until(lambda: all(actor["phase"] == "dead" for actor in self.listed("actors")))
 
     def test_a_detached_actor_restarts_after_its_program_has_exited(self):
-        self.call(*self.script('Worker.options(name="lasting", lifetime="detached", max_restarts=1).remote(numpy.ones(100_000)).pid.remote().get()'))
-        self.call(*self.script("""
+        self.call(
+            *self.script(
+                'Worker.options(name="lasting", lifetime="detached", max_restarts=1).remote(numpy.ones(100_000)).pid.remote().get()'
+            )
+        )
+        self.call(
+            *self.script("""
             worker = troupe.find("lasting")
             os.kill(first := worker.pid.remote().get(), signal.SIGKILL)
             assert worker.pid.options(max_task_retries=3).remote().get() != first
-        """))
+        """)
+        )
 
     def test_a_result_that_is_lost_with_its_node_is_recomputed(self):
         second = self.start_node("--name", "second", "--resource", "special=1")
-        program = self.start(*self.script("""
+        program = self.start(
+            *self.script("""
             troupe.put(numpy.ones(100_000))
             ref = troupe.remote(resources={"special": 1})(lambda: {"array": numpy.arange(200_000)}).remote()
             troupe.wait([ref])
             input("computed\\n")
             total = troupe.remote(node="first")(lambda value: int(value["array"].sum())).remote(ref)
             print("sums", total.get(), ref.get()["array"].sum())
-        """))
+        """)
+        )
         wait_for_output(program, "computed", TIMEOUT)
         second.kill()
         wait_until(lambda: sum(node["alive"] for node in self.listed("nodes")) == 1)
@@ -174,12 +207,17 @@ class SharedCluster(ProgramCase):
         self.directory.chmod(0o755)
         packages = self.directory / "packages"
         shutil.copytree(PACKAGES / "troupe", packages / "troupe", ignore=shutil.ignore_patterns("bin"))
-        program = self.start(*self.script("""
+        program = self.start(
+            *self.script("""
             Worker.options(name="private").remote().pid.remote().get()
             input("ready\\n")
-        """), TROUPE_TOKEN=token, PYTHONPATH=str(packages))
+        """),
+            TROUPE_TOKEN=token,
+            PYTHONPATH=str(packages),
+        )
         wait_for_output(program, "ready", TIMEOUT)
-        output = self.call(*self.script("""
+        output = self.call(
+            *self.script("""
             from troupe._actors import ActorHandle, Description
             found = troupe.find("~alice/private")
             # The second handle skips the caller's own check.
@@ -188,8 +226,11 @@ class SharedCluster(ProgramCase):
                     handle.pid.remote().get()
                 except PermissionError as error:
                     print(error)
-        """))
-        self.assertRegex(output, "a Python actor of another user.*\n.*accepts pickled calls only from its own user")
+        """)
+        )
+        self.assertRegex(
+            output, "a Python actor of another user.*\n.*accepts pickled calls only from its own user"
+        )
 
 
 if __name__ == "__main__":

@@ -20,7 +20,9 @@ class PeerCase(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        peer = cls.enterClassContext(subprocess.Popen([cls.program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+        peer = cls.enterClassContext(
+            subprocess.Popen([cls.program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        )
         cls.addClassCleanup(peer.stdin.close)
         cls.lines = []
         while (line := peer.stdout.readline()) != "ready\n":

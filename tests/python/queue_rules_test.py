@@ -43,17 +43,33 @@ class QueueRules(JobsCase):
         listed = {queue["queue"]: queue["nodes"] for queue in self.cluster.records("queue", "list")}
         self.assertEqual(listed, {"cpu": ["cpu1"], "gpu": ["gpu1"], "default": ["cpu1", "gpu1"]})
         self.assertRegex(self.cluster.text("queue", "list"), r"gpu\[1-2\] +gpu1")
-        (self.cluster.work / "trial.sh").write_text(f"#!/bin/sh\nbasename $TEST_NODE >> {self.cluster.work}/$TROUPE_QUEUE\necho loss=1\n")
+        (self.cluster.work / "trial.sh").write_text(
+            f"#!/bin/sh\nbasename $TEST_NODE >> {self.cluster.work}/$TROUPE_QUEUE\necho loss=1\n"
+        )
         (self.cluster.work / "trial.sh").chmod(0o755)
         for queue in ("cpu", "gpu"):
-            output = self.output_of("""
+            output = self.output_of(
+                """
                 members = [Member.options(num_cpus=cpus).remote() for cpus in (0, 0, 0, 1, 1)]
                 large = troupe.put(numpy.zeros(200_000))
                 calls = [member.where.remote() for member in members] + [where.remote(large) for _ in range(20)]
                 print("nodes:", set(troupe.get(calls)))
-            """, TROUPE_QUEUE=queue)
+            """,
+                TROUPE_QUEUE=queue,
+            )
             self.assertIn(f"nodes: {{'{queue}1'}}", output)
-            self.cluster.run("sweep", "run", "./trial.sh", "x=range(0,6,1)", f"queue={queue}", "--metric", "loss", "--goal", "minimize", TROUPE_QUEUE=queue)
+            self.cluster.run(
+                "sweep",
+                "run",
+                "./trial.sh",
+                "x=range(0,6,1)",
+                f"queue={queue}",
+                "--metric",
+                "loss",
+                "--goal",
+                "minimize",
+                TROUPE_QUEUE=queue,
+            )
             self.assertEqual(self.cluster.lines(queue), [f"{queue}1"] * 6)
         refused = self.start_program("troupe.get(where.options(num_gpus=1).remote())", TROUPE_QUEUE="cpu")
         self.assertNotEqual(refused.wait(TIMEOUT), 0)
@@ -61,13 +77,16 @@ class QueueRules(JobsCase):
 
     def test_a_users_actors_count_toward_the_limit_of_that_users_jobs(self) -> None:
         self.cluster.set_queues("{default: {user_limit: {gpus: 1}}}")
-        self.start_program("""
+        self.start_program(
+            """
             member = Member.options(num_gpus=1).remote()
             troupe.get(member.where.remote())
             open("started", "w").write("\\n")
             while not os.path.exists("go"):
                 time.sleep(0.05)
-        """, TROUPE_USER="ada")
+        """,
+            TROUPE_USER="ada",
+        )
         self.cluster.wait_for_lines("started")
         own = self.cluster.submit("--gpus", "1", "--", "true", TROUPE_USER="ada")
         self.cluster.run("job", "submit", "--wait", "--gpus", "1", "--", "true", TROUPE_USER="bob")
@@ -77,10 +96,14 @@ class QueueRules(JobsCase):
 
     def test_a_sweep_at_its_users_limit_gives_way_to_that_users_job(self) -> None:
         self.cluster.set_queues("{default: {user_limit: {gpus: 1}}}")
-        (self.cluster.work / "trial.sh").write_text(f"#!/bin/sh\necho >> {self.cluster.work}/trials\necho loss=1\n")
+        (self.cluster.work / "trial.sh").write_text(
+            f"#!/bin/sh\necho >> {self.cluster.work}/trials\necho loss=1\n"
+        )
         (self.cluster.work / "trial.sh").chmod(0o755)
         options = ("--metric", "loss", "--goal", "minimize", "--set", "troupe.gpus=1")
-        self.cluster.start("troupe", "sweep", "run", "./trial.sh", "x=range(0,100000,1)", *options, TROUPE_USER="ada")
+        self.cluster.start(
+            "troupe", "sweep", "run", "./trial.sh", "x=range(0,100000,1)", *options, TROUPE_USER="ada"
+        )
         self.cluster.wait_for_lines("trials")
         self.cluster.run("job", "submit", "--wait", "--gpus", "1", "--", "true", TROUPE_USER="ada")
 
@@ -103,8 +126,14 @@ class QueueRules(JobsCase):
         self.assertEqual(len(self.cluster.lines("started")), 2)
 
     def test_invalid_settings_are_refused(self) -> None:
-        for settings, message in (("nodes: []", "nodes must not be empty"), ('nodes: ["a[2-1]"]', "nodes: "), ("labels: {}", "labels must not be empty"),
-                                  ("user_limit: {gpus: 0}", "user_limit of gpu must be > 0"), ("user_limit: {jobs: 0}", "jobs"), ("reclaim: yes", "preemptible")):
+        for settings, message in (
+            ("nodes: []", "nodes must not be empty"),
+            ('nodes: ["a[2-1]"]', "nodes: "),
+            ("labels: {}", "labels must not be empty"),
+            ("user_limit: {gpus: 0}", "user_limit of gpu must be > 0"),
+            ("user_limit: {jobs: 0}", "jobs"),
+            ("reclaim: yes", "preemptible"),
+        ):
             (self.cluster.work / "queues.yaml").write_text(f"queues: {{one: {{{settings}}}}}")
             self.assertIn(message, self.cluster.run("queue", "set", "queues.yaml", status=1).stderr.decode())
 

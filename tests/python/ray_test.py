@@ -36,13 +36,16 @@ class Imports(RayCase):
         self.env["PYTHONPATH"] += f":{self.work / 'installed'}"
 
     def test_the_program_its_workers_and_its_subprocesses_get_troupe(self):
-        self.write("library.py", """
+        self.write(
+            "library.py",
+            """
             import importlib.metadata, importlib.util, sys
             def describe(_=None):
                 found = importlib.metadata.version("ray"), bool(importlib.util.find_spec("ray")), importlib.util.find_spec("ray.rllib")
                 import ray
                 return ray.__name__, ray.__version__ == found[0], *found[1:]
-        """)
+        """,
+        )
         self.run_program("""
             import library, multiprocessing, subprocess
             if __name__ == "__main__":
@@ -59,14 +62,30 @@ class Imports(RayCase):
         """)
 
     def test_only_a_request_replaces_ray(self):
-        self.assertEqual(self.call(sys.executable, "-c", "import troupe.ray.util.queue, ray; print(ray.__version__)"), "real\n")
-        self.assertEqual(self.call(sys.executable, "-c", "import troupe; troupe.ray.install(); import ray; print(ray.__name__)"), "troupe.ray\n")
-        self.assertIn("Ray has already been imported", self.call(sys.executable, "-c", "import ray, troupe.ray; troupe.ray.install()", status=1))
+        self.assertEqual(
+            self.call(sys.executable, "-c", "import troupe.ray.util.queue, ray; print(ray.__version__)"),
+            "real\n",
+        )
+        self.assertEqual(
+            self.call(
+                sys.executable, "-c", "import troupe; troupe.ray.install(); import ray; print(ray.__name__)"
+            ),
+            "troupe.ray\n",
+        )
+        self.assertIn(
+            "Ray has already been imported",
+            self.call(sys.executable, "-c", "import ray, troupe.ray; troupe.ray.install()", status=1),
+        )
 
     def test_the_program_starts_as_under_python(self):
-        self.write("tool.py", "import sys; print(__name__, sys.argv, sys.path[0], sys.flags.optimize); sys.exit(3)")
+        self.write(
+            "tool.py", "import sys; print(__name__, sys.argv, sys.path[0], sys.flags.optimize); sys.exit(3)"
+        )
         for arguments in (["tool.py", "-m", "x"], ["-m", "tool", "--help"], ["-c", "import tool", "x"]):
-            self.assertEqual(self.call(sys.executable, "-Om", "troupe.ray", *arguments, status=3), self.call(sys.executable, "-O", *arguments, status=3))
+            self.assertEqual(
+                self.call(sys.executable, "-Om", "troupe.ray", *arguments, status=3),
+                self.call(sys.executable, "-O", *arguments, status=3),
+            )
         self.assertIn("Usage", self.call(sys.executable, "-m", "troupe.ray", status=2))
 
     def test_each_module_loads_and_the_others_are_refused_by_name(self):
@@ -94,8 +113,13 @@ class Imports(RayCase):
         """)
 
     def test_only_the_use_of_ray_data_needs_pyarrow(self):
-        program = "import sys; sys.modules['pyarrow'] = None; import ray.data; print('imported'); ray.data.range(1)"
-        self.assertRegex(self.call(sys.executable, "-u", "-m", "troupe.ray", "-c", program, status=1), r"(?s)^imported\n.*pip install pyarrow")
+        program = (
+            "import sys; sys.modules['pyarrow'] = None; import ray.data; print('imported'); ray.data.range(1)"
+        )
+        self.assertRegex(
+            self.call(sys.executable, "-u", "-m", "troupe.ray", "-c", program, status=1),
+            r"(?s)^imported\n.*pip install pyarrow",
+        )
 
 
 class Defaults(RayCase):
@@ -148,7 +172,9 @@ class Defaults(RayCase):
                 check.assertEqual(ray.get(ray.remote(lambda: ray.get_actor("service")).remote()), actor)
                 check.assertEqual(ray.experimental.state.api.get_actor(actor._actor_id.hex())["name"], "service")
             """)
-        self.run_program("import ray; check.assertRaises(ValueError, ray.get_actor, 'service'); ray.get_actor('service', namespace='team')")
+        self.run_program(
+            "import ray; check.assertRaises(ValueError, ray.get_actor, 'service'); ray.get_actor('service', namespace='team')"
+        )
 
     def test_a_spawned_process_uses_handles_and_references(self):
         self.run_program("""
@@ -163,14 +189,16 @@ class Defaults(RayCase):
         """)
 
     def test_a_terminal_attaches_to_a_breakpoint(self):
-        program = self.start(*self.command("""
+        program = self.start(
+            *self.command("""
             import ray
             @ray.remote
             def stop(secret):
                 breakpoint()
                 return secret
             check.assertEqual(ray.get(stop.remote(41)), 41)
-        """))
+        """)
+        )
         path = wait_for_output(program, r"-m troupe.debugger (\S+)\n", TIMEOUT)[1]
         terminal = self.start(sys.executable, "-m", "troupe.debugger", path)
         terminal.stdin.write(b"p secret + 1\nc\n")

@@ -47,12 +47,17 @@ class RemoteDriver(ClusterCase):
 
     def start_cluster(self, *head_options):
         self.start_head(*head_options)
-        self.nodes = [self.start_node("--name", name, "--users-dir", self.directory / name) for name in ("first", "second")]
+        self.nodes = [
+            self.start_node("--name", name, "--users-dir", self.directory / name)
+            for name in ("first", "second")
+        ]
 
     def start_driver(self, text, **variables):
         path = self.work / "program.py"
         path.write_text(PRELUDE + textwrap.dedent(text))
-        return self.start(*in_namespace("mount", map_root=True), sys.executable, "-u", path, SEED, **variables)
+        return self.start(
+            *in_namespace("mount", map_root=True), sys.executable, "-u", path, SEED, **variables
+        )
 
     def resume(self, driver):
         driver.stdin.write(b"\n")

@@ -50,7 +50,9 @@ class WideJob(JobsCase):
     def submit_behind_program(self, text, gpus):
         """Submits the wide job when the program holds that many GPUs, and returns the program."""
         (self.cluster.work / "program.py").write_text(PRELUDE + textwrap.dedent(text))
-        program = self.cluster.start(sys.executable, "-u", "program.py", TROUPE_QUEUE="one", PYTHONPATH=str(PACKAGES))
+        program = self.cluster.start(
+            sys.executable, "-u", "program.py", TROUPE_QUEUE="one", PYTHONPATH=str(PACKAGES)
+        )
         wait_for_output(program, "first result")
         wait_until(lambda: self.program_gpus() == 0, program.output)
         (self.cluster.work / "continue").touch()
@@ -65,31 +67,40 @@ class WideJob(JobsCase):
         self.assert_fields(self.cluster.job(self.wide), state="waiting")
 
     def test_a_worker_that_has_retired_marks_later_workers(self):
-        self.submit_behind_program("troupe.get([on_gpu.remote(lambda: time.sleep(1000)) for _ in range(2)])", gpus=2)
+        self.submit_behind_program(
+            "troupe.get([on_gpu.remote(lambda: time.sleep(1000)) for _ in range(2)])", gpus=2
+        )
         self.cluster.run("job", "stop", self.on_a[0])
         self.assert_not_reserved("a")
 
     def test_a_worker_that_stays_for_its_actor_does_not_attract_the_reservation(self):
-        self.submit_behind_program("""
+        self.submit_behind_program(
+            """
             on_gpu.remote(lambda: Service.options(name="service").remote()).get()
             time.sleep(1000)
-        """, gpus=1)
+        """,
+            gpus=1,
+        )
         self.assert_not_reserved("b")
 
     def test_a_program_continues_while_its_worker_blocks_the_job(self):
         self.cluster.run("drain", "a")
-        self.submit_behind_program("""
+        self.submit_behind_program(
+            """
             on_gpu.remote(lambda: Service.options(name="service").remote()).get()
             while not os.path.exists("submitted"): time.sleep(0.01)
             on_gpu.remote(lambda: None).get()
-        """, gpus=1)
+        """,
+            gpus=1,
+        )
         self.cluster.wait_for_job(self.wide, lambda job: "function worker" in job["note"])
         (self.cluster.work / "submitted").touch()
         self.cluster.wait_for_state(self.wide, "succeeded")
 
     def assert_function_gets_actor_behind_job(self, function):
         self.cluster.run("drain", "a")
-        program = self.submit_behind_program(f"""
+        program = self.submit_behind_program(
+            f"""
             from concurrent.futures import ThreadPoolExecutor
 
             def use_actor(path=os.path.abspath("submitted")):
@@ -97,7 +108,9 @@ class WideJob(JobsCase):
                 Service.options(gpus=1).remote().ping.remote().get()
 
             on_gpu.remote({function}).get()
-        """, gpus=1)
+        """,
+            gpus=1,
+        )
         (self.cluster.work / "submitted").touch()
         self.cluster.wait_for_state(self.wide, "succeeded")
         self.cluster.finish(program)
@@ -110,18 +123,24 @@ class WideJob(JobsCase):
         self.assert_function_gets_actor_behind_job("lambda: ThreadPoolExecutor().submit(use_actor).result()")
 
     def test_a_worker_of_a_paused_program_does_not_attract_the_reservation(self):
-        program = self.submit_behind_program("""
+        program = self.submit_behind_program(
+            """
             driver = os.getpid()
             on_gpu.remote(lambda: os.kill(driver, signal.SIGSTOP)).get()
-        """, gpus=1)
+        """,
+            gpus=1,
+        )
         self.addCleanup(program.send_signal, signal.SIGCONT)
         self.assert_not_reserved("b")
 
     def test_a_worker_whose_nested_function_is_behind_the_job_does_not_attract_the_reservation(self):
-        self.submit_behind_program("""
+        self.submit_behind_program(
+            """
             on_gpu.remote(lambda: on_gpu.options(gpus=2).remote(lambda: None)).get()
             time.sleep(1000)
-        """, gpus=1)
+        """,
+            gpus=1,
+        )
         self.assert_not_reserved("b")
 
 
@@ -132,12 +151,17 @@ class NestedPrograms(JobsCase):
         self.cluster.start_node("a", "--cpus", "2", "--gpus", "1")
 
     def test_a_trial_runs_its_functions_on_its_own_gpu(self):
-        (self.cluster.work / "trial.py").write_text(textwrap.dedent("""
+        (self.cluster.work / "trial.py").write_text(
+            textwrap.dedent("""
             import troupe
             print("reward:", troupe.remote(gpus=1)(lambda: 42).remote().get())
-        """))
+        """)
+        )
         options = ("--metric", "reward", "--goal", "maximize", "--set", "troupe.gpus=1")
-        self.assertIn("42", self.cluster.text("sweep", "run", "trial.py", "a=range(0,2)", *options, PYTHONPATH=str(PACKAGES)))
+        self.assertIn(
+            "42",
+            self.cluster.text("sweep", "run", "trial.py", "a=range(0,2)", *options, PYTHONPATH=str(PACKAGES)),
+        )
 
     def test_a_job_waits_for_its_own_job_although_a_wider_one_is_ahead(self):
         parent = self.cluster.submit_script(UNTIL_GO + "; troupe job submit --wait -- true")
@@ -157,7 +181,9 @@ class WholeNode(ClusterCase):
         self.start_node("--cpus", "2")
 
     def start_program(self, text):
-        (self.work / "program.py").write_text("import os, subprocess, sys, time, troupe\n" + textwrap.dedent(text))
+        (self.work / "program.py").write_text(
+            "import os, subprocess, sys, time, troupe\n" + textwrap.dedent(text)
+        )
         program = self.start(sys.executable, "-u", "program.py")
         wait_for_output(program, "started")
         return program, self.start("troupe", "job", "submit", "--wait", "--cpus", "2", "--", "true")
@@ -195,8 +221,25 @@ class WholeNode(ClusterCase):
     def test_a_job_submits_to_its_own_queue(self):
         (self.work / "queues.yaml").write_text("queues: {lab: {}}")
         self.call("troupe", "queue", "set", "queues.yaml")
-        self.call("troupe", "job", "submit", "--wait", "--queue", "lab", "--", "troupe", "job", "submit", "--wait", "--", "true")
-        self.assertEqual([json.loads(line)["queue"] for line in self.call("troupe", "job", "list", "--json").splitlines()], ["lab", "lab"])
+        self.call(
+            "troupe",
+            "job",
+            "submit",
+            "--wait",
+            "--queue",
+            "lab",
+            "--",
+            "troupe",
+            "job",
+            "submit",
+            "--wait",
+            "--",
+            "true",
+        )
+        self.assertEqual(
+            [json.loads(line)["queue"] for line in self.call("troupe", "job", "list", "--json").splitlines()],
+            ["lab", "lab"],
+        )
 
 
 if __name__ == "__main__":

@@ -13,7 +13,9 @@ from support.cluster import ClusterCase
 from support.processes import wait_for_output
 from support.waiting import wait_until
 
-STALL_SECONDS = 17  # More than the longest heartbeat timeout of such a cluster, and the limits that derive from it.
+STALL_SECONDS = (
+    17  # More than the longest heartbeat timeout of such a cluster, and the limits that derive from it.
+)
 
 PROGRAM = """
 import os, numpy, troupe
@@ -34,7 +36,11 @@ print("result", troupe.remote(lambda array: int(array.sum())).remote(stored).get
 
 
 def descendants(pid):
-    children = [int(child) for task in Path(f"/proc/{pid}/task").iterdir() for child in (task / "children").read_text().split()]
+    children = [
+        int(child)
+        for task in Path(f"/proc/{pid}/task").iterdir()
+        for child in (task / "children").read_text().split()
+    ]
     return [one for child in children for one in (child, *descendants(child))]
 
 

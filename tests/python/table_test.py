@@ -38,7 +38,9 @@ def make_echo(columns):
 
         return echo
 
-    return troupe.remote(type("Echo", (), {f"echo_{name}": echo_of(column) for name, column in columns.items()})).remote()
+    return troupe.remote(
+        type("Echo", (), {f"echo_{name}": echo_of(column) for name, column in columns.items()})
+    ).remote()
 
 
 class Table(PeerCase):
@@ -54,7 +56,10 @@ class Table(PeerCase):
 
     def rows(self, prefix):
         self.assertGreater(len(self.columns), 50)
-        return [(name, evaluate(column), getattr(self.mirror, f"{prefix}_{name}")) for name, column in self.columns.items()]
+        return [
+            (name, evaluate(column), getattr(self.mirror, f"{prefix}_{name}"))
+            for name, column in self.columns.items()
+        ]
 
     def assert_refused(self, message, method):
         with self.assertRaises(TypeError) as raised:
@@ -90,7 +95,10 @@ class Table(PeerCase):
                 ref = store.remote(troupe.put(value)).get(TIMEOUT)
                 stored = store.remote(ref).get(TIMEOUT).get(TIMEOUT)
                 # A vector of numbers is read in place, as an array.
-                self.assertEqual(exactly(type(value)(stored.tolist()) if hasattr(stored, "tolist") else stored), exactly(value))
+                self.assertEqual(
+                    exactly(type(value)(stored.tolist()) if hasattr(stored, "tolist") else stored),
+                    exactly(value),
+                )
 
 
 if __name__ == "__main__":

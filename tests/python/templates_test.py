@@ -68,14 +68,19 @@ class Templates(unittest.TestCase):
                 os.environ["OPENBLAS_NUM_THREADS"] = "1"
 
         self.start()
-        found = [troupe.remote(cls).remote().run.remote(template_of_this_worker).get(TIMEOUT) for cls in (Probe, Configuring, Lazy, UsesNumpy)]
+        found = [
+            troupe.remote(cls).remote().run.remote(template_of_this_worker).get(TIMEOUT)
+            for cls in (Probe, Configuring, Lazy, UsesNumpy)
+        ]
         self.assertEqual(found, [None, None, found[2] or "a template", found[2]])
         self.assertTrue(troupe.remote(lambda: numpy.e and template_of_this_worker()).remote().get(TIMEOUT))
 
     def test_a_variable_that_is_set_after_init_prevents_an_automatic_template(self):
         self.start()
         os.environ["MASTER_PORT"] = "1"
-        self.assertIsNotNone(troupe.remote(UsesNumpy).remote().run.remote(template_of_this_worker).get(TIMEOUT))
+        self.assertIsNotNone(
+            troupe.remote(UsesNumpy).remote().run.remote(template_of_this_worker).get(TIMEOUT)
+        )
         os.environ["NUMPY_MADVISE_HUGEPAGE"] = "0"
         self.assertIsNone(troupe.remote(UsesNumpy).remote().run.remote(template_of_this_worker).get(TIMEOUT))
         self.assertIsNone(troupe.remote(lambda: numpy.e and template_of_this_worker()).remote().get(TIMEOUT))
@@ -87,20 +92,47 @@ class Templates(unittest.TestCase):
 
     def test_ranks_share_a_template_but_no_random_state(self):
         self.start()
-        ranks = [troupe.remote(UsesNumpy, gpus=1, runtime_env={"env_vars": {"RANK": rank}}).remote() for rank in "01"]
-        look = lambda: (template_of_this_worker(), os.environ["RANK"], os.environ["CUDA_VISIBLE_DEVICES"], os.environ.get("TROUPE_PRELOAD"))  # noqa: E731
-        templates, numbers, devices, hints = zip(*troupe.get([rank.run.remote(look) for rank in ranks], timeout=TIMEOUT), strict=True)
-        self.assertEqual((len(set(templates) - {None}), numbers, sorted(devices), hints), (1, ("0", "1"), ["0", "1"], (None, None)))
+        ranks = [
+            troupe.remote(UsesNumpy, gpus=1, runtime_env={"env_vars": {"RANK": rank}}).remote()
+            for rank in "01"
+        ]
+        look = lambda: (
+            template_of_this_worker(),
+            os.environ["RANK"],
+            os.environ["CUDA_VISIBLE_DEVICES"],
+            os.environ.get("TROUPE_PRELOAD"),
+        )  # noqa: E731
+        templates, numbers, devices, hints = zip(
+            *troupe.get([rank.run.remote(look) for rank in ranks], timeout=TIMEOUT), strict=True
+        )
+        self.assertEqual(
+            (len(set(templates) - {None}), numbers, sorted(devices), hints),
+            (1, ("0", "1"), ["0", "1"], (None, None)),
+        )
         self.assertEqual(len({draw for rank in ranks for draw in rank.draw.remote().get(TIMEOUT)}), 4)
 
     def test_a_named_module_is_imported_with_the_settings_of_its_worker(self):
         self.start(preload=["plain"])
-        options = [{"cpus": 1}, {"cpus": 1}, {"cpus": 2}, {"gpus": 2}, {"runtime_env": {"env_vars": {"RANK": "3"}}}]
+        options = [
+            {"cpus": 1},
+            {"cpus": 1},
+            {"cpus": 2},
+            {"gpus": 2},
+            {"runtime_env": {"env_vars": {"RANK": "3"}}},
+        ]
         actors = [troupe.remote(Probe, **one).remote() for one in options]
-        is_own, importers, variables = zip(*troupe.get([actor.run.remote(record_of, "plain") for actor in actors], timeout=TIMEOUT), strict=True)
+        is_own, importers, variables = zip(
+            *troupe.get([actor.run.remote(record_of, "plain") for actor in actors], timeout=TIMEOUT),
+            strict=True,
+        )
         self.assertEqual((any(is_own), importers[0], len(set(importers))), (False, importers[1], 4))
-        self.assertEqual([[one.get(name) for name in ("OMP_NUM_THREADS", "CUDA_VISIBLE_DEVICES", "RANK")] for one in variables[1:]],
-                         [["1", "", None], ["2", "", None], [None, "0,1", None], [None, "", "3"]])
+        self.assertEqual(
+            [
+                [one.get(name) for name in ("OMP_NUM_THREADS", "CUDA_VISIBLE_DEVICES", "RANK")]
+                for one in variables[1:]
+            ],
+            [["1", "", None], ["2", "", None], [None, "0,1", None], [None, "", "3"]],
+        )
 
     def test_a_module_that_cannot_be_shared_is_left_to_each_worker(self):
         for name in MODULES.keys() - {"plain"}:
@@ -114,7 +146,10 @@ class Templates(unittest.TestCase):
         with self.assertRaisesRegex(troupe.exceptions.ActorDiedError, "exited with status 7"):
             troupe.remote(UsesNumpy).remote().run.remote(os._exit, 7).get(TIMEOUT)
         actor = troupe.remote(UsesNumpy, max_restarts=1, max_task_retries=1).remote()
-        worker, template = actor.run.remote(os.getpid).get(TIMEOUT), actor.run.remote(template_of_this_worker).get(TIMEOUT)
+        worker, template = (
+            actor.run.remote(os.getpid).get(TIMEOUT),
+            actor.run.remote(template_of_this_worker).get(TIMEOUT),
+        )
         os.kill(template, signal.SIGKILL)
         wait_until(lambda: not is_running(worker))
         replacement = actor.run.remote(template_of_this_worker).get(TIMEOUT)
@@ -124,12 +159,20 @@ class Templates(unittest.TestCase):
 
     def test_idle_templates_are_bounded(self):
         self.start(preload=["plain"])
-        templates = [troupe.remote(Probe, runtime_env={"env_vars": {"TRIAL": str(trial)}}).remote().run.remote(os.getppid).get(TIMEOUT) for trial in range(7)]
+        templates = [
+            troupe.remote(Probe, runtime_env={"env_vars": {"TRIAL": str(trial)}})
+            .remote()
+            .run.remote(os.getppid)
+            .get(TIMEOUT)
+            for trial in range(7)
+        ]
         wait_until(lambda: sum(map(is_running, templates)) == 4)
 
     def test_preload_takes_module_names(self):
         for wrong in ("torch", ["a,b"], [numpy]):
-            self.assertRaisesRegex(ValueError, "preload must be a list of module names", troupe.init, "local", preload=wrong)
+            self.assertRaisesRegex(
+                ValueError, "preload must be a list of module names", troupe.init, "local", preload=wrong
+            )
 
 
 if __name__ == "__main__":

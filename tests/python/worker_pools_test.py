@@ -66,7 +66,9 @@ class WorkerPools(unittest.TestCase):
         service.serve.remote().get(TIMEOUT)
         processes = set(troupe.get([call.remote(service) for _ in range(120)], timeout=TIMEOUT))
         self.assertGreater(len(processes), 2)
-        self.assertLessEqual(len(processes), 2 * WORKERS_PER_CPU + 4)  # Each second of a stalled machine adds one.
+        self.assertLessEqual(
+            len(processes), 2 * WORKERS_PER_CPU + 4
+        )  # Each second of a stalled machine adds one.
 
     def test_a_barrier_that_exceeds_the_bound_opens(self):
         gate, size = Gate.remote(), 2 * WORKERS_PER_CPU + 5

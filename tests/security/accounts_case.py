@@ -23,8 +23,12 @@ class AccountsCase(MultiUserCase):
     def setUp(self):
         super().setUp()
         self.homes = {user: self.directory / user for user in UIDS}
-        self.extend("/etc/passwd", [f"{user}:x:{uid}:{uid}::{self.homes[user]}:/bin/sh" for user, uid in UIDS.items()])
-        self.extend("/etc/group", [f"{user}:x:{uid}:" for user, uid in UIDS.items()] + [f"lab:x:{SHARED_GROUP}:alice"])
+        self.extend(
+            "/etc/passwd", [f"{user}:x:{uid}:{uid}::{self.homes[user]}:/bin/sh" for user, uid in UIDS.items()]
+        )
+        self.extend(
+            "/etc/group", [f"{user}:x:{uid}:" for user, uid in UIDS.items()] + [f"lab:x:{SHARED_GROUP}:alice"]
+        )
         self.troupe = self.public_program("troupe")
         self.start_cluster()
         for user, uid in UIDS.items():
@@ -42,10 +46,16 @@ class AccountsCase(MultiUserCase):
 
     def shell(self, user, script, status=0):
         """Runs a script as if the user had logged in."""
-        variables = [f"HOME={self.homes[user]}", f"PATH={self.troupe.parent}:/usr/bin:/bin", f"TROUPE_HEAD={self.head.address}"]
+        variables = [
+            f"HOME={self.homes[user]}",
+            f"PATH={self.troupe.parent}:/usr/bin:/bin",
+            f"TROUPE_HEAD={self.head.address}",
+        ]
         variables += [f"{name}={value}" for name, value in self.env.items() if name.endswith("SAN_OPTIONS")]
         become = ["setpriv", "--reuid", user, "--regid", user, "--init-groups"]
-        return self.call(*become, "env", "-i", *variables, *self.variables, "sh", "-c", f"cd && {script}", status=status)
+        return self.call(
+            *become, "env", "-i", *variables, *self.variables, "sh", "-c", f"cd && {script}", status=status
+        )
 
     def in_job(self, user, script, options="", status=0):
         return self.shell(user, f"troupe job submit --wait {options} -- sh -c {shlex.quote(script)}", status)

@@ -30,16 +30,25 @@ class TwoHosts(MultiUserCase):
         self.call("ip", "link", "add", "wire", "type", "veth", "peer", "name", "wire", "netns", str(far.pid))
         self.addCleanup(subprocess.run, ["ip", "link", "delete", "wire"], check=True)
         for prefix, address in (((), NEAR), (self.far, FAR)):
-            self.call(*prefix, "sh", "-ec", f"ip link set lo up; ip address add {address}/24 dev wire; ip link set wire up")
+            self.call(
+                *prefix,
+                "sh",
+                "-ec",
+                f"ip link set lo up; ip address add {address}/24 dev wire; ip link set wire up",
+            )
 
     def traffic(self, user, *head_options):
         """Runs work on both hosts, and returns for each of its private words whether the link has shown it."""
-        capture = self.enterContext(socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ALL_PROTOCOLS)))
+        capture = self.enterContext(
+            socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ALL_PROTOCOLS))
+        )
         capture.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 512 << 20)
         capture.bind(("wire", 0))
         self.start_cluster("--host", NEAR, *head_options, nodes=())
         for prefix, name, address in (((), "near", NEAR), (self.far, "far", FAR)):
-            self.add_node(name, "--host", address, prefix=prefix, TROUPE_HOME=str(self.directory / f"home-{name}"))
+            self.add_node(
+                name, "--host", address, prefix=prefix, TROUPE_HOME=str(self.directory / f"home-{name}")
+            )
         if user != "cluster":
             self.add_user(user)
         output = self.run_as(user, self.public_program("security_probe"), "exchange", SECRET, "near", "far")
@@ -48,16 +57,41 @@ class TwoHosts(MultiUserCase):
         project = self.directory / "project"
         project.mkdir()
         (project / "file").write_text("uploaded-text")
-        submit = ("troupe", "job", "submit", "--wait", "--node", "far", "--upload-workdir", "--workdir", project, "--env", "KEY=variable-text")
-        output = self.run_as(user, *submit, "--", "sh", "-c", "cat file; echo $KEY | tr a-z A-Z # argument-text")
+        submit = (
+            "troupe",
+            "job",
+            "submit",
+            "--wait",
+            "--node",
+            "far",
+            "--upload-workdir",
+            "--workdir",
+            project,
+            "--env",
+            "KEY=variable-text",
+        )
+        output = self.run_as(
+            user, *submit, "--", "sh", "-c", "cat file; echo $KEY | tr a-z A-Z # argument-text"
+        )
         self.assertIn("uploaded-textVARIABLE-TEXT", output)
-        self.assertIn("VARIABLE-TEXT", self.run_as(user, *self.far, "troupe", "job", "logs", re.search(r"job (\d+)", output)[1]))
+        self.assertIn(
+            "VARIABLE-TEXT",
+            self.run_as(user, *self.far, "troupe", "job", "logs", re.search(r"job (\d+)", output)[1]),
+        )
         packets = bytearray()
         with contextlib.suppress(BlockingIOError):
             while True:
                 packets += capture.recv(1 << 17, socket.MSG_DONTWAIT)
         self.assertGreater(len(packets), 2 * 500_000 * len(SECRET))
-        arguments = (f"{SECRET}+{SECRET}", SECRET * 3, f"vault holds {SECRET}", "uploaded-text", "variable-text", "VARIABLE-TEXT", "argument-text")
+        arguments = (
+            f"{SECRET}+{SECRET}",
+            SECRET * 3,
+            f"vault holds {SECRET}",
+            "uploaded-text",
+            "variable-text",
+            "VARIABLE-TEXT",
+            "argument-text",
+        )
         return {word: word.encode() in packets for word in (SECRET, *arguments)}
 
     def test_the_capture_shows_everything_without_tls(self):
@@ -78,10 +112,36 @@ class Certificates(MultiUserCase):
         """Creates NAME.pem and NAME.key. Without `authority`, they are those of an authority."""
         arguments = ["-keyout", f"{name}.key", "-out", f"{name}.pem", "-subj", f"/CN={name}"]
         if authority:
-            arguments += ["-CA", f"{authority}.pem", "-CAkey", f"{authority}.key", "-addext", "basicConstraints=CA:FALSE"]
+            arguments += [
+                "-CA",
+                f"{authority}.pem",
+                "-CAkey",
+                f"{authority}.key",
+                "-addext",
+                "basicConstraints=CA:FALSE",
+            ]
             arguments += ["-addext", "subjectAltName=IP:127.0.0.1"]
-        self.call("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2", *arguments)
-        return ("--tls-cert", self.directory / f"{name}.pem", "--tls-key", self.directory / f"{name}.key", "--tls-ca", self.directory / "ours.pem")
+        self.call(
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:P-256",
+            "-nodes",
+            "-days",
+            "2",
+            *arguments,
+        )
+        return (
+            "--tls-cert",
+            self.directory / f"{name}.pem",
+            "--tls-key",
+            self.directory / f"{name}.key",
+            "--tls-ca",
+            self.directory / "ours.pem",
+        )
 
     def setUp(self):
         super().setUp()
@@ -96,10 +156,15 @@ class Certificates(MultiUserCase):
         self.start_cluster(*self.certificate("head", "ours"), nodes=())
         stranger = self.certificate("stranger", "theirs")
         self.assertIn("--tls-cert must be", self.call("troupe", "node", *stranger, status=1))
-        (self.directory / "both.pem").write_text((self.directory / "ours.pem").read_text() + (self.directory / "theirs.pem").read_text())
+        (self.directory / "both.pem").write_text(
+            (self.directory / "ours.pem").read_text() + (self.directory / "theirs.pem").read_text()
+        )
         self.assertIn("certificate", self.call("troupe", "node", *stranger[:-1], "both.pem", status=1))
         self.assertIn("certificate", self.call("troupe", "node", status=1))
-        self.assertIn("certificate", self.call("troupe", "status", status=1, TROUPE_TLS_CA=str(self.directory / "theirs.pem")))
+        self.assertIn(
+            "certificate",
+            self.call("troupe", "status", status=1, TROUPE_TLS_CA=str(self.directory / "theirs.pem")),
+        )
         self.start_node(*self.certificate("node", "ours"))
         self.env["TROUPE_TLS_CA"] = str(self.directory / "ours.pem")
         self.assertEqual(len(self.listed("nodes")), 1)
@@ -107,25 +172,39 @@ class Certificates(MultiUserCase):
 
     def test_the_clusters_own_authority_refuses_others(self):
         self.start_cluster("--tls")
-        self.assertIn("certificate", self.call("troupe", "node", *self.certificate("stranger", "ours"), status=1))
+        self.assertIn(
+            "certificate", self.call("troupe", "node", *self.certificate("stranger", "ours"), status=1)
+        )
         self.assertIn("TLS", self.call("troupe", "status"))
 
     def test_a_standby_head_keeps_the_authority_and_the_users(self):
         self.start_cluster("--tls")
         self.add_user("alice")
-        standby = self.start("troupe", "head", "--standby", "--tls", "--port", self.head.address.split(":")[1])
+        standby = self.start(
+            "troupe", "head", "--standby", "--tls", "--port", self.head.address.split(":")[1]
+        )
         wait_for_output(standby, "standing by")
         self.head.kill()
         wait_for_output(standby, "head: listening")
         wait_until(lambda: any(node["alive"] for node in self.listed("nodes")))
-        self.assertIn(SECRET, self.run_as("alice", "troupe", "job", "submit", "--wait", "--", "echo", SECRET, TROUPE_TLS="1"))
+        self.assertIn(
+            SECRET,
+            self.run_as("alice", "troupe", "job", "submit", "--wait", "--", "echo", SECRET, TROUPE_TLS="1"),
+        )
 
     def test_renewal_needs_no_restart(self):
         self.start_cluster(*self.certificate("head", "ours"), nodes=())
         before = self.dashboard_certificate()
         self.certificate("head", "theirs")
         wait_until(lambda: self.dashboard_certificate() != before)
-        wait_until(lambda: self.start("troupe", "status", TROUPE_TLS_CA=str(self.directory / "theirs.pem")).wait(TIMEOUT_SECONDS) == 0)
+        wait_until(
+            lambda: (
+                self.start("troupe", "status", TROUPE_TLS_CA=str(self.directory / "theirs.pem")).wait(
+                    TIMEOUT_SECONDS
+                )
+                == 0
+            )
+        )
         wait_for_output(self.head, "head.pem is not a current certificate of the authority in .*ours.pem")
         self.assertIn("may refuse the head's TLS certificate", self.call("troupe", "status"))
 
@@ -151,8 +230,27 @@ class Certificates(MultiUserCase):
     def test_redis_over_tls(self):
         self.certificate("redis", "ours")
         port = free_port()
-        files = ("--tls-cert-file", "redis.pem", "--tls-key-file", "redis.key", "--tls-ca-cert-file", "ours.pem")
-        server = self.start("redis-server", "--bind", "127.0.0.1", "--port", "0", "--tls-port", str(port), "--save", "", *files, LC_ALL="C")
+        files = (
+            "--tls-cert-file",
+            "redis.pem",
+            "--tls-key-file",
+            "redis.key",
+            "--tls-ca-cert-file",
+            "ours.pem",
+        )
+        server = self.start(
+            "redis-server",
+            "--bind",
+            "127.0.0.1",
+            "--port",
+            "0",
+            "--tls-port",
+            str(port),
+            "--save",
+            "",
+            *files,
+            LC_ALL="C",
+        )
         wait_for_output(server, "Ready to accept")
         url = f"rediss://127.0.0.1:{port}?ssl_certfile=redis.pem&ssl_keyfile=redis.key&ssl_ca_certs="
         self.assertIn("certificate", self.call("troupe", "head", "--redis", url + "theirs.pem", status=1))

@@ -30,7 +30,9 @@ class MultiUserCase(ClusterCase):
             self.add_node(name)
 
     def add_node(self, name, *options, **settings):
-        return self.start_node("--name", name, "--users-dir", self.directory / f"users-{name}", *options, **settings)
+        return self.start_node(
+            "--name", name, "--users-dir", self.directory / f"users-{name}", *options, **settings
+        )
 
     def add_user(self, name, *options):
         account = ["--account", str(UIDS.get(name, 61409))] if "--account" not in options else []
@@ -52,10 +54,16 @@ class MultiUserCase(ClusterCase):
         return re.search(r'"job": *(\d+)', output)[1]
 
     def wait_for_log(self, job, pattern):
-        return wait_until(lambda: re.search(pattern, self.call("troupe", "job", "logs", job)), lambda: self.call("troupe", "job", "status", job))
+        return wait_until(
+            lambda: re.search(pattern, self.call("troupe", "job", "logs", job)),
+            lambda: self.call("troupe", "job", "status", job),
+        )
 
     def audit_entries(self):
-        return [json.loads(line) for line in self.call("troupe", "audit", "--json", "--limit", "10000").splitlines()]
+        return [
+            json.loads(line)
+            for line in self.call("troupe", "audit", "--json", "--limit", "10000").splitlines()
+        ]
 
     def public_program(self, name):
         """Returns a path that other accounts can run, although the build directory may be private."""

@@ -56,7 +56,10 @@ HEAD = {
         "BlobStore.keep": Row(MEMBERS, 'name = "test"'),
         "BlobStore.drop": Row(MEMBERS, 'name = "test"'),
     },
-    ("Door.blobs", "BlobStore.add"): {"Upload.write": Row(MEMBERS, 'bytes = "x"'), "Upload.end": Row(MEMBERS)},
+    ("Door.blobs", "BlobStore.add"): {
+        "Upload.write": Row(MEMBERS, 'bytes = "x"'),
+        "Upload.end": Row(MEMBERS),
+    },
     ("Head.join",): {
         name: Row(CLUSTER, response=SERVED)
         for name in (
@@ -80,8 +83,14 @@ HEAD = {
         "Session.keptMessages": Row(MEMBERS, "of = (actor = {actor}, incarnation = 1), count = 1"),
         "Session.lostMessages": Row(MEMBERS),
         "Session.pendingMessages": Row(MEMBERS),
-        "Session.groupJoin": Row(OWNER, "join = (group = {actor}, members = [{actor}], patienceMs = 1)", response=SERVED),
-        "Session.groupResume": Row(OWNER, "group = {actor}, members = [{actor}], formed = (generation = 1, ranks = [(actor = {actor})])", response=SERVED),
+        "Session.groupJoin": Row(
+            OWNER, "join = (group = {actor}, members = [{actor}], patienceMs = 1)", response=SERVED
+        ),
+        "Session.groupResume": Row(
+            OWNER,
+            "group = {actor}, members = [{actor}], formed = (generation = 1, ranks = [(actor = {actor})])",
+            response=SERVED,
+        ),
         "Session.groupLeave": Row(OWNER, "group = {actor}, actor = {actor}", response=SERVED),
         "Session.groupPost": Row(OWNER, "group = {actor}, patienceMs = 1", response=SERVED),
         "Session.flushOutput": Row(MEMBERS),
@@ -116,7 +125,9 @@ HEAD = {
             for name in ("exportState", "restoreState", "resume", "deleteState", "settleMessages")
         },
         "Admin.queues": Row(EVERYONE),
-        "Admin.setQueues": Row(ADMINISTRATORS, 'queues = [(name = "default", weight = 1)], halfLifeMs = 60000'),
+        "Admin.setQueues": Row(
+            ADMINISTRATORS, 'queues = [(name = "default", weight = 1)], halfLifeMs = 60000'
+        ),
         "BackupAdmin.backup": Row(CLUSTER),
         "FleetAdmin.fleet": Row(EVERYONE),
         "FleetAdmin.dashboard": Row(EVERYONE),
@@ -131,7 +142,9 @@ HEAD = {
         "ObserverAdmin.timeline": Row(EVERYONE),
         "ObserverAdmin.overview": Row(EVERYONE),
         "ObserverAdmin.stacks": Row(OWNER, 'target = "~alice/vault"', response=SERVED),
-        "JobsAdmin.submitJob": Row(MEMBERS, 'spec = (name = "test", command = ["true"], workdir = "/"), held = true'),
+        "JobsAdmin.submitJob": Row(
+            MEMBERS, 'spec = (name = "test", command = ["true"], workdir = "/"), held = true'
+        ),
         "JobsAdmin.listJobs": Row(EVERYONE, "limit = 100, details = true", reveals=True),
         "JobsAdmin.awaitJobs": Row(EVERYONE, "ids = [{job}], timeoutMs = 1"),
         "JobsAdmin.holdJobs": Row(OWNER, JOB, response=SERVED),
@@ -141,7 +154,9 @@ HEAD = {
         "JobsAdmin.supportsJobOptions": Row(EVERYONE),
         "JobsAdmin.changeJobs": Row(OWNER, JOB + ", change = (signal = 18)", response=SERVED),
         "JobsAdmin.readJobLog": Row(OWNER, "job = {job}, attempt = 1", reveals=True),
-        "JobsAdmin.execInJob": Row(OWNER, 'job = {job}, request = (command = ["sh", "-c", "echo $KEY; cat"])'),
+        "JobsAdmin.execInJob": Row(
+            OWNER, 'job = {job}, request = (command = ["sh", "-c", "echo $KEY; cat"])'
+        ),
         "UsersAdmin.whoAmI": Row(EVERYONE),
         "UsersAdmin.listUsers": Row(EVERYONE),
         "UsersAdmin.addUser": Row(ADMINISTRATORS, 'user = (name = "{unique}")'),
@@ -166,10 +181,15 @@ NODE_PORT = {
     "OtherStore.memory": Row(EVERYONE),
     "OtherStore.users": Row(EVERYONE),
     "OtherStore.list": Row(EVERYONE, "limit = 10"),
-    **{f"OtherStore.{name}": Row(CLUSTER, response=SERVED) for name in "hello borrow give claimed source fetched keep home vacate fetchSmall readRanges inherited".split()},
+    **{
+        f"OtherStore.{name}": Row(CLUSTER, response=SERVED)
+        for name in "hello borrow give claimed source fetched keep home vacate fetchSmall readRanges inherited".split()
+    },
 }
 # The node's sockets for local processes. Users have a socket of their own.
-OBJECT_STORE = [f"ObjectStore.{name}" for name in "attach update lease create get cancel prepareTask readRanges".split()]
+OBJECT_STORE = [
+    f"ObjectStore.{name}" for name in "attach update lease create get cancel prepareTask readRanges".split()
+]
 # These capabilities are handed to the head, a node or a remote driver. No address serves them to anybody.
 PRIVATE = {
     "Agent": "startJob checkProgram place destroy endJob shutdown logs flushOutput readJournal storeJournal dropJournal",
@@ -182,7 +202,9 @@ PRIVATE = {
     "RemoteStore": "write open",
     "ObjectReader": "read",
 }
-PRIVATE_REQUESTS = [f"{interface}.{method}" for interface, methods in PRIVATE.items() for method in methods.split()]
+PRIVATE_REQUESTS = [
+    f"{interface}.{method}" for interface, methods in PRIVATE.items() for method in methods.split()
+]
 
 # The values are the query, or the target of a POST.
 PAGES = {
@@ -194,7 +216,10 @@ PAGES = {
     "/api/job": Row(EVERYONE, "id={job}", reveals=True),
     "/api/logs": Row(OWNER, "target=job:{job}", reveals=True),
     "/api/trial_log": Row(EVERYONE, "directory=absent&trial=1"),
-    **{f"/api/{name}": Row(EVERYONE) for name in "notes overview cluster actors ends nodes autoscaler workflows jobs queues gangs users audit usage job_use".split()},
+    **{
+        f"/api/{name}": Row(EVERYONE)
+        for name in "notes overview cluster actors ends nodes autoscaler workflows jobs queues gangs users audit usage job_use".split()
+    },
 }
 ACTIONS = {
     "/api/hold/job": Row(OWNER, "{job}"),
@@ -219,8 +244,14 @@ class Tables(unittest.TestCase):
 
     def test_every_route_has_a_row(self):
         source = TOP / "tools/dashboard"
-        routes = {route for file in source.glob("*.cpp") for route in re.findall(r'path(?: == |\.starts_with\()"(/[^"]*)"', file.read_text())}
-        routes |= {"/api/" + name for name in re.findall(r'name == "(\w+)"', (source / "lists.cpp").read_text())}
+        routes = {
+            route
+            for file in source.glob("*.cpp")
+            for route in re.findall(r'path(?: == |\.starts_with\()"(/[^"]*)"', file.read_text())
+        }
+        routes |= {
+            "/api/" + name for name in re.findall(r'name == "(\w+)"', (source / "lists.cpp").read_text())
+        }
         self.assertEqual(routes - {"/api/"}, {*PAGES, *ACTIONS})
 
 
@@ -233,14 +264,32 @@ class Permissions(MultiUserCase):
             self.add_user(name)
         for role in ("viewer", "administrator"):
             self.add_user(role, "--role", role)
-        self.tokens["job"] = self.wait_for_log(self.submit("bob", "echo $TROUPE_TOKEN; sleep 3000"), r"job~\S+")[0]
+        self.tokens["job"] = self.wait_for_log(
+            self.submit("bob", "echo $TROUPE_TOKEN; sleep 3000"), r"job~\S+"
+        )[0]
         self.cookies = {caller: self.log_in(caller) for caller in CALLERS if caller != "nobody"}
         self.call("troupe", "user", "revoke", "revoked")
-        job = self.submit("alice", f"echo {SECRET}; sleep 3000", "--env", f"KEY={SECRET}", "--grace-period", "0s")
+        job = self.submit(
+            "alice", f"echo {SECRET}; sleep 3000", "--env", f"KEY={SECRET}", "--grace-period", "0s"
+        )
         self.wait_for_log(job, SECRET)
-        wait_for_output(self.start_as("alice", self.public_program("security_probe"), "hold", "vault", SECRET, KEY=SECRET), "holding")
+        wait_for_output(
+            self.start_as(
+                "alice", self.public_program("security_probe"), "hold", "vault", SECRET, KEY=SECRET
+            ),
+            "holding",
+        )
         actors = self.request("cluster", "Head.admin", "()", "Admin.actors", "(limit = 10)")
-        upload = ("Door.blobs", "()", "BlobStore.add", "()", "Upload.write", f'(bytes = "{SECRET}")', "Upload.end", "()")
+        upload = (
+            "Door.blobs",
+            "()",
+            "BlobStore.add",
+            "()",
+            "Upload.write",
+            f'(bytes = "{SECRET}")',
+            "Upload.end",
+            "()",
+        )
         self.values = {
             "job": job,
             "program": re.search(r"job = (\d+)", actors)[1],
@@ -250,7 +299,13 @@ class Permissions(MultiUserCase):
 
     def request(self, caller, *steps, address=None):
         command = ["rpc_request", address or self.head.address, *steps]
-        return subprocess.run(command, env=self.env | {"TROUPE_TOKEN": self.tokens[caller]}, capture_output=True, text=True, check=True).stdout
+        return subprocess.run(
+            command,
+            env=self.env | {"TROUPE_TOKEN": self.tokens[caller]},
+            capture_output=True,
+            text=True,
+            check=True,
+        ).stdout
 
     def fill(self, text):
         self.count += 1
@@ -267,9 +322,15 @@ class Permissions(MultiUserCase):
         rows = {name: row for group in HEAD.values() for name, row in group.items()} | {name: row}
         for caller in callers:
             with self.subTest(name, caller=caller):
-                steps = [word for step in (*way, name) for word in (step, f"({self.fill(rows[step].parameters)})")]
+                steps = [
+                    word for step in (*way, name) for word in (step, f"({self.fill(rows[step].parameters)})")
+                ]
                 response = self.request(caller, *steps, address=address)
-                is_refused = response.startswith("refused") or "permission denied" in response and name == "Session.resolve"
+                is_refused = (
+                    response.startswith("refused")
+                    or "permission denied" in response
+                    and name == "Session.resolve"
+                )
                 self.judge(row, caller, is_refused, response)
                 if not is_refused:
                     self.assertRegex(response, row.response)
@@ -289,7 +350,9 @@ class Permissions(MultiUserCase):
 
     def test_shutting_down_the_head(self):
         for name, row in ENDINGS.items():
-            self.check(name, row, ["Head.admin"], callers=[caller for caller in CALLERS if caller not in row.allowed])
+            self.check(
+                name, row, ["Head.admin"], callers=[caller for caller in CALLERS if caller not in row.allowed]
+            )
         for name, row in ENDINGS.items():
             for caller in row.allowed:
                 self.check(name, row, ["Head.admin"], callers=[caller])
@@ -299,7 +362,10 @@ class Permissions(MultiUserCase):
     def test_requests_of_the_agent(self):
         node = self.request("cluster", "Head.admin", "()", "Admin.nodes", "()")
         port = "127.0.0.1:" + re.search(r"objectsPort = (\d+)", node)[1]
-        own, users = ("unix:" + re.search(rf'\b{field} = "(.*?)"', node)[1] for field in ("objectsPath", "usersObjectsPath"))
+        own, users = (
+            "unix:" + re.search(rf'\b{field} = "(.*?)"', node)[1]
+            for field in ("objectsPath", "usersObjectsPath")
+        )
         for name in OBJECT_STORE:
             self.check(name, Row(CLUSTER, response=SERVED), address=own)
             self.check(name, Row(MEMBERS - CLUSTER, response=SERVED), address=users)
@@ -316,17 +382,24 @@ class Permissions(MultiUserCase):
         return connection.getresponse()
 
     def log_in(self, caller):
-        self.dashboard, path = re.search(r"http://([^/]+)(\S+)", self.run_as(caller, "troupe", "dashboard")).groups()
+        self.dashboard, path = re.search(
+            r"http://([^/]+)(\S+)", self.run_as(caller, "troupe", "dashboard")
+        ).groups()
         return self.fetch("GET", path, {}).getheader("Set-Cookie").split(";")[0]
 
     def test_routes_of_the_dashboard(self):
         for path, row in (PAGES | ACTIONS).items():
             for caller in CALLERS:
                 with self.subTest(path, caller=caller):
-                    headers = {"Cookie": self.cookies.get(caller, ""), "Authorization": f"Bearer {self.tokens[caller]}"}
+                    headers = {
+                        "Cookie": self.cookies.get(caller, ""),
+                        "Authorization": f"Bearer {self.tokens[caller]}",
+                    }
                     if path in ACTIONS:
                         body = json.dumps({"target": self.fill(row.parameters)})
-                        response = self.fetch("POST", path, headers | {"Content-Type": "application/json"}, body)
+                        response = self.fetch(
+                            "POST", path, headers | {"Content-Type": "application/json"}, body
+                        )
                     else:
                         response = self.fetch("GET", f"{path}?{self.fill(row.parameters)}", headers)
                     text = "" if path == "/api/events" else response.read().decode()

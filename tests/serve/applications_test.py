@@ -80,14 +80,30 @@ class Applications(unittest.TestCase):
         serving.push("greet", {"model.py": "def handle(model, request): return 'hello'"})
         serving.deploy("greet")
         self.addCleanup(troupe, "serve", "delete", "greet")
-        for path, prefix in (("/shop", "/shop"), ("/shop/a", "/shop"), ("/shopping", ""), ("/health", ""), ("/v1/items", ""), ("/v2/users", "")):
+        for path, prefix in (
+            ("/shop", "/shop"),
+            ("/shop/a", "/shop"),
+            ("/shopping", ""),
+            ("/health", ""),
+            ("/v1/items", ""),
+            ("/v2/users", ""),
+        ):
             self.assertEqual(json.loads(serving.fetch(root + path)[1])[:2], [prefix, path])
-        self.assertEqual([serving.fetch(root + path)[1] for path in ("/greet", "/v2/health/live")], ["hello", '{"live":true}'])
-        self.assertIn("the route prefix /shop is used by the deployment shop", serving.deploy_error(self.config("other", ECHO, "route_prefix: /shop")))
+        self.assertEqual(
+            [serving.fetch(root + path)[1] for path in ("/greet", "/v2/health/live")],
+            ["hello", '{"live":true}'],
+        )
+        self.assertIn(
+            "the route prefix /shop is used by the deployment shop",
+            serving.deploy_error(self.config("other", ECHO, "route_prefix: /shop")),
+        )
 
     def test_a_failed_stream_is_reset_for_an_old_client(self):
         url = urlsplit(self.deploy("root", ECHO))
-        with socket.create_connection((url.hostname, url.port)) as client, self.assertRaises(ConnectionResetError):
+        with (
+            socket.create_connection((url.hostname, url.port)) as client,
+            self.assertRaises(ConnectionResetError),
+        ):
             client.sendall(b"GET /broken HTTP/1.0\r\n\r\n")
             client.makefile("rb").read()
 
@@ -97,9 +113,18 @@ class Applications(unittest.TestCase):
         self.addCleanup(troupe, "serve", "stop")
         (keys := serving.temporary_directory() / "keys").write_text("secret\n")
         root = self.deploy("root", ECHO, options=("--key-file", str(keys)))
-        self.assertEqual([serving.fetch(root + path, Authorization="Bearer own")[0] for path in ("/", "/health", "/v2/models/root/ready")], [401] * 3)
+        self.assertEqual(
+            [
+                serving.fetch(root + path, Authorization="Bearer own")[0]
+                for path in ("/", "/health", "/v2/models/root/ready")
+            ],
+            [401] * 3,
+        )
         self.assertEqual(json.loads(serving.fetch(root, Authorization="Bearer secret")[1])[2], {})
-        self.assertEqual(json.loads(serving.fetch(root, Authorization="Bearer own", **{"x-api-key": "secret"})[1])[2], {"authorization": "Bearer own"})
+        self.assertEqual(
+            json.loads(serving.fetch(root, Authorization="Bearer own", **{"x-api-key": "secret"})[1])[2],
+            {"authorization": "Bearer own"},
+        )
 
     def test_forwarded_headers_count_only_from_a_trusted_proxy(self):
         root = self.deploy("root", ECHO)
@@ -115,14 +140,27 @@ class Applications(unittest.TestCase):
             (config.parent / name).parent.mkdir(parents=True, exist_ok=True)
             (config.parent / name).touch()
         listing = json.loads(serving.fetch(serving.deploy(str(config), "--port", "0"))[1])
-        self.assertEqual(listing, {"uploads": [], "logs/old": [], "static": [".well-known"], "static/.well-known": ["security.txt"]})
+        self.assertEqual(
+            listing,
+            {
+                "uploads": [],
+                "logs/old": [],
+                "static": [".well-known"],
+                "static/.well-known": ["security.txt"],
+            },
+        )
         self.deploy("files", ECHO)
-        wait_until(lambda: "are deleted: app.db, seed.db;" in troupe("events").stdout, "the event that names the files")
+        wait_until(
+            lambda: "are deleted: app.db, seed.db;" in troupe("events").stdout,
+            "the event that names the files",
+        )
 
     def test_mistakes_are_named(self):
         for code, settings, message in (
-            ("app = 1", (), "must be an ASGI application"), ("import no_such_package", (), "No module named 'no_such_package'"),
-            (ECHO, ("batching: {size: 2}",), "takes no `batching`"), (ECHO, ("route_prefix: shop",), "route_prefix must be none, or a path"),
+            ("app = 1", (), "must be an ASGI application"),
+            ("import no_such_package", (), "No module named 'no_such_package'"),
+            (ECHO, ("batching: {size: 2}",), "takes no `batching`"),
+            (ECHO, ("route_prefix: shop",), "route_prefix must be none, or a path"),
             (ECHO, ("members: {a: {cpus: 1}}",), "is a plain ASGI application"),
         ):
             self.assertIn(message, serving.deploy_error(self.config("wrong", code, *settings)))
@@ -134,11 +172,24 @@ class Applications(unittest.TestCase):
         self.addCleanup(troupe, "serve", "delete", "scale")
         farewell = serving.temporary_directory() / "farewell"
         code = f"FAREWELL = {str(farewell)!r}\n{CLASSES}"
-        root = self.deploy("classes", code, *settings, "members: {Front: {cpus: 1}, Notes: {replicas: 2, user_config: {factor: 5}}}")
+        root = self.deploy(
+            "classes",
+            code,
+            *settings,
+            "members: {Front: {cpus: 1}, Notes: {replicas: 2, user_config: {factor: 5}}}",
+        )
         self.assertEqual(serving.fetch(root + "/"), (200, "[[10.0, 10.0, 10.0, 10.0]]"))
-        self.assertEqual(serving.fetch(root + "/find")[0], 500)  # StopIteration must not leave the call unanswered.
-        self.assertEqual({name: one["ready"] for name, one in serving.status_of("classes")["members"].items()}, {"Front": 1, "Notes": 2})
-        self.assertIn('members must name Front, Notes, got "Note"', serving.deploy_error(self.config("classes", code, *settings, "members: {Note: {cpus: 1}}")))
+        self.assertEqual(
+            serving.fetch(root + "/find")[0], 500
+        )  # StopIteration must not leave the call unanswered.
+        self.assertEqual(
+            {name: one["ready"] for name, one in serving.status_of("classes")["members"].items()},
+            {"Front": 1, "Notes": 2},
+        )
+        self.assertIn(
+            'members must name Front, Notes, got "Note"',
+            serving.deploy_error(self.config("classes", code, *settings, "members: {Note: {cpus: 1}}")),
+        )
         self.assertFalse(farewell.exists())
         self.deploy("classes", code, *settings)
         wait_until(farewell.exists, "the call of the old version's destructor")

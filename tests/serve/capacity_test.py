@@ -33,14 +33,22 @@ def config(name, replicas, cpus, *settings):
 
 def replicas():
     actors = json.loads(troupe("list", "actors", "--json").stdout)
-    return {(actor["node"], actor["pid"]) for actor in actors if actor["class"].endswith("::Replica") and actor["phase"] == "alive"}
+    return {
+        (actor["node"], actor["pid"])
+        for actor in actors
+        if actor["class"].endswith("::Replica") and actor["phase"] == "alive"
+    }
 
 
 def responding_version(address):
     """Returns the version that has responded, after checking that it is the one in the response."""
     status, text = serving.fetch(address + "/infer", ONE)
     response = json.loads(text)
-    return int(response["model_version"]) if status == 200 and response["outputs"][0]["data"] == [int(response["model_version"])] else text
+    return (
+        int(response["model_version"])
+        if status == 200 and response["outputs"][0]["data"] == [int(response["model_version"])]
+        else text
+    )
 
 
 @contextlib.contextmanager
@@ -79,7 +87,10 @@ class Capacity(AttachedCase):
             with clients(address) as responses:
                 push(f"full{count}", 2)
                 serving.deploy(config(f"full{count}", count, 4 / count))
-                self.assertEqual((responding_version(address), serving.status_of(f"full{count}")["ready"], replicas()), (2, count, before))
+                self.assertEqual(
+                    (responding_version(address), serving.status_of(f"full{count}")["ready"], replicas()),
+                    (2, count, before),
+                )
                 troupe("serve", "rollback", f"full{count}")
                 self.assertEqual(responding_version(address), 1)
             self.assertLessEqual(set(responses), {1, 2})
@@ -91,7 +102,9 @@ class Capacity(AttachedCase):
             for version, count in ((2, 1), (3, 2)):
                 push("resized", version)
                 serving.deploy(config("resized", count, 4 / count))
-                self.assertEqual((responding_version(address), serving.status_of("resized")["ready"]), (version, count))
+                self.assertEqual(
+                    (responding_version(address), serving.status_of("resized")["ready"]), (version, count)
+                )
         self.assertLessEqual(set(responses), {1, 2, 3})
 
     def test_a_failed_update_restores_the_replicas(self):
@@ -101,7 +114,9 @@ class Capacity(AttachedCase):
             address = self.serve(name, count, 4 / count)
             with clients(address) as responses:
                 push(name, 2, on_load)
-                self.assertRegex(serving.deploy_error(config(name, count, 4 / count)), "it is broken|further replica")
+                self.assertRegex(
+                    serving.deploy_error(config(name, count, 4 / count)), "it is broken|further replica"
+                )
                 wait_until(lambda name=name, count=count: serving.status_of(name)["ready"] == count)
                 self.assertEqual(responding_version(address), 1)
             self.assertLessEqual(set(responses), {1, 2})
@@ -112,7 +127,10 @@ class Capacity(AttachedCase):
         self.serve("neighbor", 1, 3)
         before = replicas()
         push("small", 2)
-        self.assertIn("no node had free resources for a replica (cpus: 2)", serving.deploy_error(config("small", 1, 2, "load_timeout: 2s")))
+        self.assertIn(
+            "no node had free resources for a replica (cpus: 2)",
+            serving.deploy_error(config("small", 1, 2, "load_timeout: 2s")),
+        )
         self.assertIn("gpu", serving.deploy_error(config("small", 1, 1, "gpus: 1")))
         self.assertEqual((responding_version(address), replicas()), (1, before))
 
@@ -136,7 +154,9 @@ class Capacity(AttachedCase):
         self.start_node("--name", "door", "--cpus", 0)
         serving.deploy(config("usual", 1, 1), "--node", "door", "--port", "0")
         self.addCleanup(troupe, "serve", "stop", "--node", "door")
-        gateway = next(line for line in troupe("serve", "status").stdout.splitlines() if line.startswith("node door")).split()[-1]
+        gateway = next(
+            line for line in troupe("serve", "status").stdout.splitlines() if line.startswith("node door")
+        ).split()[-1]
         with subprocess.Popen(["troupe", "drain", "door", "--in", "60s"], stdout=subprocess.DEVNULL):
             wait_until(lambda: serving.fetch(gateway + "/v2/health/ready") == (400, '{"ready":false}'))
             self.assertEqual(responding_version(gateway + "/v2/models/usual"), 1)

@@ -40,7 +40,9 @@ class Clients(unittest.TestCase):
 
     def test_health_and_metadata(self) -> None:
         client = self.client
-        self.assertTrue(client.is_server_live() and client.is_server_ready() and client.is_model_ready("simple"))
+        self.assertTrue(
+            client.is_server_live() and client.is_server_ready() and client.is_model_ready("simple")
+        )
         self.assertFalse(client.is_model_ready("other"))
         self.assertIn("binary_tensor_data", client.get_server_metadata()["extensions"])
         self.assertEqual(client.get_model_metadata("simple")["inputs"][0]["shape"], [-1, 16])
@@ -50,23 +52,50 @@ class Clients(unittest.TestCase):
     def test_inference_with_each_encoding_and_compression(self) -> None:
         for binary in (True, False):
             for compression in (None, "gzip", "deflate"):
-                wanted = [http.InferRequestedOutput("OUTPUT0", binary_data=binary), http.InferRequestedOutput("OUTPUT1")]
-                result = self.client.infer("simple", inputs(binary=binary), outputs=wanted, request_id="7",
-                                           request_compression_algorithm=compression, response_compression_algorithm=compression)
+                wanted = [
+                    http.InferRequestedOutput("OUTPUT0", binary_data=binary),
+                    http.InferRequestedOutput("OUTPUT1"),
+                ]
+                result = self.client.infer(
+                    "simple",
+                    inputs(binary=binary),
+                    outputs=wanted,
+                    request_id="7",
+                    request_compression_algorithm=compression,
+                    response_compression_algorithm=compression,
+                )
                 np.testing.assert_array_equal(result.as_numpy("OUTPUT0"), A + B)
                 np.testing.assert_array_equal(result.as_numpy("OUTPUT1"), A - B)
                 self.assertEqual(result.get_response()["id"], "7")
         for call in [self.client.async_infer("simple", inputs()) for _ in range(16)]:
             np.testing.assert_array_equal(call.get_result().as_numpy("OUTPUT0"), A + B)
-        highest = self.client.infer("simple", inputs(), outputs=[http.InferRequestedOutput("OUTPUT0", class_count=2)])
+        highest = self.client.infer(
+            "simple", inputs(), outputs=[http.InferRequestedOutput("OUTPUT0", class_count=2)]
+        )
         self.assertEqual(highest.as_numpy("OUTPUT0").tolist(), [[b"16.000000:15", b"15.000000:14"]])
 
     def test_every_datatype_makes_a_round_trip(self) -> None:
-        for array in (np.array(["ü", "", "a\0b"], object), np.array([[1.5, np.inf]], np.float64), np.zeros((0, 3), np.uint8),
-                      np.array([True, False]), np.array([2**63], np.uint64), np.array([0.1], np.float16)):
-            given = http.InferInput("x", list(array.shape), "BYTES" if array.dtype == object else
-                                    {"float64": "FP64", "uint8": "UINT8", "bool": "BOOL", "uint64": "UINT64",
-                                     "float16": "FP16"}[array.dtype.name])
+        for array in (
+            np.array(["ü", "", "a\0b"], object),
+            np.array([[1.5, np.inf]], np.float64),
+            np.zeros((0, 3), np.uint8),
+            np.array([True, False]),
+            np.array([2**63], np.uint64),
+            np.array([0.1], np.float16),
+        ):
+            given = http.InferInput(
+                "x",
+                list(array.shape),
+                "BYTES"
+                if array.dtype == object
+                else {
+                    "float64": "FP64",
+                    "uint8": "UINT8",
+                    "bool": "BOOL",
+                    "uint64": "UINT64",
+                    "float16": "FP16",
+                }[array.dtype.name],
+            )
             given.set_data_from_numpy(array)
             back = self.client.infer("écho", [given]).as_numpy("x")
             expected = [one.encode() for one in array] if array.dtype == object else array
@@ -80,12 +109,20 @@ class Clients(unittest.TestCase):
 
     def test_invalid_requests_get_the_right_status(self) -> None:
         root = f"http://{self.host}"
-        for path, body, status in (("/", None, 404), ("/v2/models/simple/infer", None, 405), ("/v2/models/a%2Fb", None, 404),
-                                   ("/v2/models/simple/versions/9", None, 404), ("/v2/models/simple/infer", b"{", 400),
-                                   ("/v2/models/simple/infer", b"\xff" * 100, 400), ("/v2/models/../..", None, 404),
-                                   ("/v2/repository/models/simple/unload", b"", 400)):
+        for path, body, status in (
+            ("/", None, 404),
+            ("/v2/models/simple/infer", None, 405),
+            ("/v2/models/a%2Fb", None, 404),
+            ("/v2/models/simple/versions/9", None, 404),
+            ("/v2/models/simple/infer", b"{", 400),
+            ("/v2/models/simple/infer", b"\xff" * 100, 400),
+            ("/v2/models/../..", None, 404),
+            ("/v2/repository/models/simple/unload", b"", 400),
+        ):
             self.assertEqual(serving.fetch(root + path, body)[0], status, path)
-        with socket.create_connection(tuple(self.host.split(":"))) as half:  # This client closes its sending side before it reads.
+        with socket.create_connection(
+            tuple(self.host.split(":"))
+        ) as half:  # This client closes its sending side before it reads.
             half.sendall(b"GET /v2 HTTP/1.1\r\n\r\n")
             half.shutdown(socket.SHUT_WR)
             self.assertIn(b"200 OK", half.makefile("rb").read())

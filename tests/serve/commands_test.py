@@ -41,7 +41,9 @@ class Deploy(unittest.TestCase):
         serving.deploy(serving.python_config("talker"), "--port", port)
 
     def test_a_loading_model_is_unavailable_and_not_unknown(self) -> None:
-        serving.push("slow", {"model.py": "import time\ntime.sleep(3)\ndef predict(model, inputs): return inputs"})
+        serving.push(
+            "slow", {"model.py": "import time\ntime.sleep(3)\ndef predict(model, inputs): return inputs"}
+        )
         deploying = threading.Thread(target=serving.deploy, args=(serving.python_config("slow"),))
         deploying.start()
         models = self.address.rsplit("/", 1)[0]
@@ -58,17 +60,29 @@ class Deploy(unittest.TestCase):
         self.assertEqual(send_text(self.address, "x")[0], 200)
 
     def test_only_the_addresses_that_the_model_may_have_are_printed(self) -> None:
-        serving.push("addresses", {"model.py": "def predict(model, inputs): return inputs  # It generates nothing."})
+        serving.push(
+            "addresses", {"model.py": "def predict(model, inputs): return inputs  # It generates nothing."}
+        )
         output = troupe("serve", "deploy", serving.python_config("addresses")).stdout
         self.addCleanup(troupe, "serve", "delete", "addresses")
         self.assertNotRegex(output, "OpenAI|plain HTTP")
-        serving.push("addresses", {"model.py": "def predict(model, inputs): return inputs\ndef generate(model, request): yield str(request['parameters'])"})
+        serving.push(
+            "addresses",
+            {
+                "model.py": "def predict(model, inputs): return inputs\ndef generate(model, request): yield str(request['parameters'])"
+            },
+        )
         output = troupe("serve", "deploy", "addresses").stdout
         self.assertEqual(("OpenAI" in output, "plain HTTP" in output), (True, False))
-        self.assertIn('"text_output":"{}"', serving.fetch(serving.address_of("addresses") + "/generate", {"text_input": "Hi"})[1])
+        self.assertIn(
+            '"text_output":"{}"',
+            serving.fetch(serving.address_of("addresses") + "/generate", {"text_input": "Hi"})[1],
+        )
 
     def test_a_missing_space_in_a_traffic_share_is_reported(self) -> None:
-        message = troupe("serve", "deploy", serving.python_config("talker", "shadow: {stable:100}"), status=None).stderr
+        message = troupe(
+            "serve", "deploy", serving.python_config("talker", "shadow: {stable:100}"), status=None
+        ).stderr
         self.assertIn("space", message)
 
     def test_a_batching_delay_beyond_the_timeout_is_refused(self) -> None:
@@ -80,8 +94,14 @@ class Deploy(unittest.TestCase):
         key = serving.temporary_directory() / "key"
         key.write_text("word")
         again = (serving.python_config("secret"), "--port", "0")
-        self.assertIn("with different options", troupe("serve", "deploy", *again, "--key-file", str(key), status=None).stderr)
-        self.assertIn("--key-file with an API key is required", troupe("serve", "deploy", "secret", "--host", "0.0.0.0", status=None).stderr)
+        self.assertIn(
+            "with different options",
+            troupe("serve", "deploy", *again, "--key-file", str(key), status=None).stderr,
+        )
+        self.assertIn(
+            "--key-file with an API key is required",
+            troupe("serve", "deploy", "secret", "--host", "0.0.0.0", status=None).stderr,
+        )
         self.assertEqual(serving.deploy(*again, "--host", "127.0.0.1"), address)
 
 
@@ -96,7 +116,9 @@ class Push(unittest.TestCase):
                 troupe("model", "push", "linked", str(directory / "model") + end, "--metadata", "data=digits")
         (directory / "stored").write_text("new")
         troupe("model", "pull", "linked", str(directory / "out"))
-        self.assertEqual([(directory / name).read_text() for name in ("stored", "out/weights")], ["new", "old"])
+        self.assertEqual(
+            [(directory / name).read_text() for name in ("stored", "out/weights")], ["new", "old"]
+        )
         shown = json.loads(troupe("model", "show", "linked", "--json").stdout)
         self.assertEqual((shown["version"], shown["facts"]), (1, {"data": "digits", "job": "7"}))
 
@@ -109,7 +131,9 @@ class WithoutCluster(ClusterCase):
 
     def test_another_shell_can_use_the_temporary_cluster(self) -> None:
         config = serving.python_config("talker")
-        first = subprocess.Popen(["troupe", "serve", "deploy", config, "--port", "0"], stdout=subprocess.PIPE, text=True)
+        first = subprocess.Popen(
+            ["troupe", "serve", "deploy", config, "--port", "0"], stdout=subprocess.PIPE, text=True
+        )
         address = first.stdout.readline().split()[-1]
         self.assertEqual(serving.fetch(address)[0], 200)
         self.assertIn("live", troupe("serve", "status").stdout)
@@ -129,7 +153,9 @@ class WithoutCluster(ClusterCase):
     def test_failing_to_print_the_address_is_an_error(self) -> None:
         command = ["troupe", "serve", "deploy", serving.python_config("talker"), "--port", "0", "--json"]
         with open("/dev/full", "w") as full:
-            deploy = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True, timeout=120, check=False)
+            deploy = subprocess.run(
+                command, stdout=full, stderr=subprocess.PIPE, text=True, timeout=120, check=False
+            )
         self.assertEqual(deploy.returncode, 1, deploy.stderr)
         self.assertIn("No space left", deploy.stderr)
 

@@ -77,7 +77,10 @@ class PlacedReplicas(Replicas):
         super(Replicas, self).deploy_engine("cpus: 4")
         begun = self.held(1)
         old = begun.next()["pid"]
-        with subprocess.Popen(["troupe", "serve", "deploy", self.engine_config("cpus: 4", version="2")], stdout=subprocess.DEVNULL) as update:
+        with subprocess.Popen(
+            ["troupe", "serve", "deploy", self.engine_config("cpus: 4", version="2")],
+            stdout=subprocess.DEVNULL,
+        ) as update:
             wait_until(lambda: "stopping a replica" in status_of(self.name)["note"])
             queued = self.stream()
             wait_until(lambda: self.metric("troupe_request_queue_length") == 1)
@@ -120,7 +123,9 @@ class Lifecycle(ApiCase):
     def test_broken_version_is_not_deployed(self):
         self.deploy_engine()
         old = self.chat()["pid"]
-        self.assertIn("this version is broken", deploy_error(self.engine_config(args=("--broken",), version="2")))
+        self.assertIn(
+            "this version is broken", deploy_error(self.engine_config(args=("--broken",), version="2"))
+        )
         self.assertEqual(self.chat()["pid"], old)
 
     def test_scale_to_zero_and_down(self):
@@ -166,16 +171,24 @@ class Presets(ApiCase):
         self.assertIn("needs a .gguf file", deploy_error(self.config("engine: llama-server")))
         push(self.name, {"model.gguf": "GGUF"})
         self.assertIn("llama.cpp", deploy_error(self.config()))
-        for files, expected in (({"a.gguf": "<html>"}, "is not a GGUF file"), ({"a-00001-of-00002.gguf": "GGUF"}, "a-00002-of-00002.gguf")):
+        for files, expected in (
+            ({"a.gguf": "<html>"}, "is not a GGUF file"),
+            ({"a-00001-of-00002.gguf": "GGUF"}, "a-00002-of-00002.gguf"),
+        ):
             push(self.name, files)
             self.assertIn(expected, deploy_error(self.config()))
 
     def test_output_of_a_failed_start_is_shown(self):
         push(self.name, {"weights": ""})
-        message = deploy_error(python_config(self.name, 'engine: {command: [sh, -c, "echo no kernel for ${port}; exit 3"]}'))
+        message = deploy_error(
+            python_config(self.name, 'engine: {command: [sh, -c, "echo no kernel for ${port}; exit 3"]}')
+        )
         self.assertIn("exited with status 3", message)
         self.assertIn("no kernel for 2", message)
-        self.assertIn("did you mean model", deploy_error(python_config(self.name, 'engine: {command: [server, "${modle}", "${port}"]}')))
+        self.assertIn(
+            "did you mean model",
+            deploy_error(python_config(self.name, 'engine: {command: [server, "${modle}", "${port}"]}')),
+        )
 
     def test_adapters_of_the_installed_engine(self):
         self.install("vllm")
@@ -188,9 +201,14 @@ class Presets(ApiCase):
         arguments = response["argv"]
         self.assertEqual((arguments[0], arguments[-2:]), ("serve", ["--seed", "7"]))
         self.assertEqual(arguments[arguments.index("--max-lora-rank") + 1], "32")
-        with open(arguments[arguments.index("--lora-modules") + 1].removeprefix("sql=") + "/adapter_config.json") as config:
+        with open(
+            arguments[arguments.index("--lora-modules") + 1].removeprefix("sql=") + "/adapter_config.json"
+        ) as config:
             self.assertEqual(json.load(config), {"r": 24})
-        self.assertEqual({model["id"]: model["parent"] for model in self.post(None, "models")[1]["data"]}, {self.name: None, "sql": self.name})
+        self.assertEqual(
+            {model["id"]: model["parent"] for model in self.post(None, "models")[1]["data"]},
+            {self.name: None, "sql": self.name},
+        )
         self.assertIn("is used by an adapter", deploy_error(self.config("name: sql")))
 
 

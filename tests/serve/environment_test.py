@@ -37,7 +37,9 @@ class Environment(unittest.TestCase):
 
     def test_variables_and_thread_counts(self):
         threads = "[os.environ[name + '_NUM_THREADS'] for name in ('OMP', 'MKL', 'OPENBLAS')]"
-        address = serving.deploy(serving.python_config("shell", "cpus: 2.5", "env: {GREETING: 'a $b=c', MASK: 007}"), "--port", "0")
+        address = serving.deploy(
+            serving.python_config("shell", "cpus: 2.5", "env: {GREETING: 'a $b=c', MASK: 007}"), "--port", "0"
+        )
         self.assertEqual(evaluate(address, "os.environ['GREETING'], os.environ['MASK']"), ["a $b=c", "007"])
         self.assertEqual(evaluate(address, threads), ["2"] * 3)
         serving.deploy(serving.python_config("shell", "cpus: 1", "env: {OMP_NUM_THREADS: 5}"))
@@ -45,13 +47,17 @@ class Environment(unittest.TestCase):
 
     def test_requirements_are_installed_once_for_each_content(self):
         directory, cache = serving.temporary_directory(), serving.temporary_directory()
-        (directory / "requirements.txt").write_text("# packages\r\nnumpy\r\n./answer-1-py3-none-any.whl\r\n", "utf-8-sig")
+        (directory / "requirements.txt").write_text(
+            "# packages\r\nnumpy\r\n./answer-1-py3-none-any.whl\r\n", "utf-8-sig"
+        )
         settings = (f"env: {{XDG_CACHE_HOME: {cache}, PIP_NO_INDEX: 1}}", "replicas: 2")
         environments = []
         for version, value in enumerate((1, 1, 2)):
             write_wheel(directory, value)
             (directory / "model.py").write_text(f"import answer  # {version}\n{EVALUATES}")
-            self.assertIn("requirements.txt is installed", troupe("model", "push", "needy", str(directory)).stdout)
+            self.assertIn(
+                "requirements.txt is installed", troupe("model", "push", "needy", str(directory)).stdout
+            )
             address = serving.deploy(serving.python_config("needy", *settings), "--port", "0")
             self.assertEqual(evaluate(address, "answer.VALUE"), value)
             environments.append(evaluate(address, "sys.prefix, os.stat(answer.__file__).st_ctime_ns"))
@@ -74,7 +80,9 @@ class Environment(unittest.TestCase):
     def test_children_end_with_the_replica_and_with_the_gateway(self):
         start = "os.getpid(), subprocess.Popen(['sleep', '1000'], start_new_session=True).pid"
         for placement in ("", "cpus: 0.5"):
-            address = serving.deploy(serving.python_config("shell", placement), "--port", "0", "--name", "parent")
+            address = serving.deploy(
+                serving.python_config("shell", placement), "--port", "0", "--name", "parent"
+            )
             for victim in ("replica", "gateway"):
                 wait_until(lambda address=address: evaluate(address, "1") == 1)
                 replica, child = evaluate(address, start)
@@ -82,16 +90,22 @@ class Environment(unittest.TestCase):
                 wait_until(lambda child=child: not is_running(child), (placement, victim))
 
     def test_children_end_with_a_replica_that_hangs(self):
-        address = serving.deploy(serving.python_config("shell", "timeout: 1s", "hang_timeout: 1s"), "--port", "0", "--name", "hung")
+        address = serving.deploy(
+            serving.python_config("shell", "timeout: 1s", "hang_timeout: 1s"), "--port", "0", "--name", "hung"
+        )
         ignore_sigterm = "__import__('signal').signal(15, lambda *_: 0)"
         start = f"({ignore_sigterm}, subprocess.Popen(['sleep', '1000'], start_new_session=True).pid)[1]"
-        child = next(result for result in (evaluate(address, start) for _ in range(60)) if isinstance(result, int))
+        child = next(
+            result for result in (evaluate(address, start) for _ in range(60)) if isinstance(result, int)
+        )
         wait_until(lambda: evaluate(address, "__import__('time').sleep(1000)") and not is_running(child))
 
     def test_exit_handlers_run_when_a_deployment_is_deleted(self):
         for number, placement in enumerate(("", "cpus: 0.5")):
             mark = serving.temporary_directory() / "mark"
-            address = serving.deploy(serving.python_config("shell", placement), "--port", "0", "--name", f"polite{number}")
+            address = serving.deploy(
+                serving.python_config("shell", placement), "--port", "0", "--name", f"polite{number}"
+            )
             evaluate(address, f"__import__('atexit').register(os.mkdir, '{mark}') and 1")
             troupe("serve", "delete", f"polite{number}")
             wait_until(mark.exists, placement)

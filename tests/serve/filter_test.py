@@ -35,7 +35,11 @@ def handle(model, request): return "forbidden"
 class Filter(ApiCase):
     def setUp(self):
         super().setUp()
-        self.judge, self.calls, self.hold = self.name + "-judge", self.directory / "calls", self.directory / "hold"
+        self.judge, self.calls, self.hold = (
+            self.name + "-judge",
+            self.directory / "calls",
+            self.directory / "hold",
+        )
         self.calls.touch()
         self.addCleanup(troupe, "serve", "delete", self.judge, status=None)
         self.addCleanup(self.hold.unlink, missing_ok=True)
@@ -53,7 +57,13 @@ class Filter(ApiCase):
         self.deploy(python_config(self.name, self.section(**options)))
 
     def judged(self, part):
-        return [text for line in self.calls.read_text().split("\n")[:-1] for one, texts in [json.loads(line)] if one == part for text in texts]
+        return [
+            text
+            for line in self.calls.read_text().split("\n")[:-1]
+            for one, texts in [json.loads(line)]
+            if one == part
+            for text in texts
+        ]
 
     def assert_blocked(self, result, part):
         self.assert_error(result, 400, f"the {part} was blocked")
@@ -71,12 +81,18 @@ class Filter(ApiCase):
             ("messages", {**self.body(), "system": "forbidden"}),
         ):
             self.assert_blocked(self.post(body, route), "input")
-        self.assert_error(self.post({"model": self.name, "prompt": [[1, 2]]}, "completions"), 400, "prompt must be text")
+        self.assert_error(
+            self.post({"model": self.name, "prompt": [[1, 2]]}, "completions"), 400, "prompt must be text"
+        )
         self.assertEqual(self.logged("started"), [])
         self.assertEqual(self.metric("troupe_llm_filtered_total"), 6)
 
     def test_constraints_reach_the_engine(self):
-        schema = {"type": "object", "properties": {"b": {"type": "string"}, "a": {"enum": [1, 2.5, None]}}, "required": ["b"]}
+        schema = {
+            "type": "object",
+            "properties": {"b": {"type": "string"}, "a": {"enum": [1, 2.5, None]}},
+            "required": ["b"],
+        }
         fields = {
             "response_format": {"type": "json_schema", "json_schema": {"name": "answer", "strict": True, "schema": schema}},
             "tools": [{"type": "function", "function": {"name": "f", "parameters": schema}}], "tool_choice": "required",
@@ -85,7 +101,9 @@ class Filter(ApiCase):
         for lines in ((), (self.section(),)):
             self.deploy_engine(*lines)
             received = self.chat(**fields)["request"]
-            self.assertEqual(json.dumps({name: received[name] for name in fields}), json.dumps(fields))  # The order of properties matters.
+            self.assertEqual(
+                json.dumps({name: received[name] for name in fields}), json.dumps(fields)
+            )  # The order of properties matters.
 
     def test_a_flagged_output_is_withheld_and_ends_the_generation(self):
         self.deploy_engine(self.section(interval=1))
@@ -104,9 +122,31 @@ class Filter(ApiCase):
     def test_named_events_and_tool_calls_are_judged(self):
         self.deploy_engine(self.section(check="output"))
         for route, events in (
-            ("responses", [{"type": "response.output_text.delta", "delta": text} for text in ("forb", "idden")] + [{"type": "response.completed"}]),
-            ("messages", [{"type": "content_block_delta", "index": 1, "delta": {"partial_json": text}} for text in ("forb", "idden")] + [{"type": "message_stop"}]),
-            ("chat/completions", [{"type": "", "choices": [{"index": i, "delta": {"tool_calls": [{"function": {"arguments": text}}]}}]} for i, text in ((0, "forb"), (1, "x"), (0, "idden"))]),
+            (
+                "responses",
+                [{"type": "response.output_text.delta", "delta": text} for text in ("forb", "idden")]
+                + [{"type": "response.completed"}],
+            ),
+            (
+                "messages",
+                [
+                    {"type": "content_block_delta", "index": 1, "delta": {"partial_json": text}}
+                    for text in ("forb", "idden")
+                ]
+                + [{"type": "message_stop"}],
+            ),
+            (
+                "chat/completions",
+                [
+                    {
+                        "type": "",
+                        "choices": [
+                            {"index": i, "delta": {"tool_calls": [{"function": {"arguments": text}}]}}
+                        ],
+                    }
+                    for i, text in ((0, "forb"), (1, "x"), (0, "idden"))
+                ],
+            ),
         ):
             text = fetch(f"{self.url}/{route}", self.body(stream=True, fake={"events": events}))[1]
             self.assertIn("content_filter", text)
@@ -126,12 +166,16 @@ class Filter(ApiCase):
 
     def test_generated_streams(self):
         """However a text is cut into chunks and windows, the client gets all of it, or a part without the flagged word."""
-        self.deploy_judge(JUDGE.format(calls=str(self.calls), hold=str(self.hold)), "batching: {size: 2, verify: false}")
+        self.deploy_judge(
+            JUDGE.format(calls=str(self.calls), hold=str(self.hold)), "batching: {size: 2, verify: false}"
+        )
         for options in ({"interval": 1}, {"interval": 20, "window": 64}):
             self.deploy_speaker(**options)
             for seed in range(25):
                 choices = random.Random(seed)
-                words = choices.choices(["fine ", "größe ", "😀", "forbid ", "\n"], k=choices.randrange(1, 80))
+                words = choices.choices(
+                    ["fine ", "größe ", "😀", "forbid ", "\n"], k=choices.randrange(1, 80)
+                )
                 words.insert(choices.randrange(len(words)), "forbidden" * (seed % 2))
                 text = "".join(words)
                 cuts = sorted(choices.choices(range(len(text)), k=choices.randrange(30)))
@@ -147,7 +191,9 @@ class Filter(ApiCase):
                         self.assertTrue(text.startswith(text_of(events)))
                         self.assertNotIn("forbidden", text_of(events))
                         self.assertEqual(events[-1]["error"]["code"], "content_filter")
-            self.assertLessEqual(max(len(text.encode()) for text in self.judged("output")), options.get("window", 1000))
+            self.assertLessEqual(
+                max(len(text.encode()) for text in self.judged("output")), options.get("window", 1000)
+            )
             self.calls.write_text("")
 
     def test_other_routes_do_not_bypass_it(self):
@@ -158,7 +204,10 @@ class Filter(ApiCase):
             self.assertIn('"text_output":"Hi"', fetch(address, {"text_input": "Hello"})[1])
             self.assertEqual(fetch(address, {"text_input": "forbidden"})[0], 400)
             status, text = fetch(address, {"text_input": "Hello", "parameters": {"chunks": ["neddibrof"]}})
-            self.assertEqual((status, json.loads(text)["error"]), (400, f"the output was blocked by the filter of {self.name}"))
+            self.assertEqual(
+                (status, json.loads(text)["error"]),
+                (400, f"the output was blocked by the filter of {self.name}"),
+            )
         self.assertEqual(fetch(f"{base}/{self.name}")[0], 403)
         self.assertEqual(fetch(f"{base}/v2/models/{self.name}/infer", {"inputs": []})[0], 403)
 
@@ -168,12 +217,23 @@ class Filter(ApiCase):
         self.assertEqual(self.metric("troupe_llm_filtered_total"), 2)
 
         def records():
-            gateway = next(one for one in json.loads(troupe("list", "actors", "--json").stdout) if one["pid"] == pid_of("Gateway"))
+            gateway = next(
+                one
+                for one in json.loads(troupe("list", "actors", "--json").stdout)
+                if one["pid"] == pid_of("Gateway")
+            )
             lines = troupe("logs", str(gateway["actor"])).stdout.splitlines()
-            return [json.loads(line[line.index('{"filter"') :]) for line in lines if f'{{"filter":"recorded","model":"{self.name}"' in line]
+            return [
+                json.loads(line[line.index('{"filter"') :])
+                for line in lines
+                if f'{{"filter":"recorded","model":"{self.name}"' in line
+            ]
 
         wait_until(lambda: len(records()) == 2)
-        self.assertEqual([(one["part"], one["text"][:15]) for one in records()], [("input", "forbidden fruit"), ("output", numbers(30)[:15])])
+        self.assertEqual(
+            [(one["part"], one["text"][:15]) for one in records()],
+            [("input", "forbidden fruit"), ("output", numbers(30)[:15])],
+        )
 
     def test_requests_fail_without_a_verdict(self):
         self.deploy_speaker(action="record")
@@ -185,10 +245,14 @@ class Filter(ApiCase):
         troupe("serve", "delete", self.judge)
         wait_until(lambda: fetch(self.url.replace("/v1", "/v2/models/") + self.judge)[0] == 404)
         self.assert_error(self.post(self.body(stream=True)), 503, self.judge)
-        self.assertIn("filter.judge must name a deployment", deploy_error(python_config(self.name, self.section())))
+        self.assertIn(
+            "filter.judge must name a deployment", deploy_error(python_config(self.name, self.section()))
+        )
 
     def test_a_language_model_as_the_judge(self):
-        self.deploy_judge("def generate(model, request): yield {'Hi': '\\nSafe.', 'a': 'safety first'}.get(request['text_input'], 'unsafe')")
+        self.deploy_judge(
+            "def generate(model, request): yield {'Hi': '\\nSafe.', 'a': 'safety first'}.get(request['text_input'], 'unsafe')"
+        )
         self.deploy_speaker(allow=["safe"])
         self.assertEqual(self.chat()["choices"][0]["message"]["content"], "Hi")
         for text in ("a", "b"):

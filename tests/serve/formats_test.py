@@ -46,15 +46,23 @@ class Formats(unittest.TestCase):
         for backend in [f"python: {interpreter()}"] + ["backend: onnx"] * bool(shutil.which("troupe-onnx")):
             config.write_text(f"model: sum\n{backend}\nbatching: {{size: 8, delay: 1ms}}\n")
             address = serving.deploy(str(config), "--port", "0")
-            self.assertIn('"inputs":[{"name":"x","datatype":"FP32","shape":[-1,2]}]', serving.fetch(address)[1])
-            self.assertIn('"name":"y","datatype":"FP32","shape":[2,1],"data":[21,43]', serving.fetch(address + "/infer", {"inputs": [X]})[1])
+            self.assertIn(
+                '"inputs":[{"name":"x","datatype":"FP32","shape":[-1,2]}]', serving.fetch(address)[1]
+            )
+            self.assertIn(
+                '"name":"y","datatype":"FP32","shape":[2,1],"data":[21,43]',
+                serving.fetch(address + "/infer", {"inputs": [X]})[1],
+            )
 
     def test_torchscript_by_libtorch_and_by_python(self) -> None:
         file = serving.temporary_directory() / "twice.pth"
         file.with_name("save.py").write_text(SAVES_TWICE)
         subprocess.run([sys.executable, file.with_name("save.py"), file], check=True)
         troupe("model", "push", "twice", str(file))
-        for config, refusal in (("twice", "do not match forward"), (serving.python_config("twice", "backend: python"), "takes the inputs x, got z")):
+        for config, refusal in (
+            ("twice", "do not match forward"),
+            (serving.python_config("twice", "backend: python"), "takes the inputs x, got z"),
+        ):
             address = serving.deploy(config, "--port", "0") + "/infer"
             response = serving.fetch(address, {"inputs": [X]})[1]
             self.assertIn('"name":"output","datatype":"FP32","shape":[2,2],"data":[2,4,6,8]', response)
@@ -65,13 +73,18 @@ class Formats(unittest.TestCase):
             self.assertEqual(serving.fetch(address, {"inputs": [X | {"shape": [4]}]})[0], 400)
 
     def test_fp32_inputs_are_converted_to_fp64(self) -> None:
-        serving.push("wide", {"model.py": 'INPUTS = {"x": ("FP64", [-1, 2])}\ndef predict(model, inputs): return inputs'})
+        serving.push(
+            "wide",
+            {"model.py": 'INPUTS = {"x": ("FP64", [-1, 2])}\ndef predict(model, inputs): return inputs'},
+        )
         response = serving.fetch(serving.deploy("wide", "--port", "0") + "/infer", {"inputs": [X]})[1]
         self.assertIn('"datatype":"FP64","shape":[2,2],"data":[1,2,3,4]', response)
 
     def test_model_py_takes_precedence_over_weight_files(self) -> None:
         serving.push("own", {"best.pt": "weights", "model.py": "def predict(model, inputs): return inputs"})
-        self.assertEqual(serving.fetch(serving.deploy("own", "--port", "0") + "/infer", {"inputs": [X]})[0], 200)
+        self.assertEqual(
+            serving.fetch(serving.deploy("own", "--port", "0") + "/infer", {"inputs": [X]})[0], 200
+        )
 
     def test_a_missing_backend_is_reported(self) -> None:
         def refusal(config: str) -> str:

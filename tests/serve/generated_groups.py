@@ -125,7 +125,16 @@ def generate_members(random):
     """A member calls only later ones, and the last one is called by none. No member is reached twice by one request."""
     names = [f"m{index}" for index in range(random.randint(2, 4))]
     has_streams, has_batches = random.random() < 0.6, random.random() < 0.6
-    members = [Member(name, random.randint(1, 2), has_streams and random.random() < 0.5, has_batches and random.random() < 0.7, []) for name in names]
+    members = [
+        Member(
+            name,
+            random.randint(1, 2),
+            has_streams and random.random() < 0.5,
+            has_batches and random.random() < 0.7,
+            [],
+        )
+        for name in names
+    ]
     for index in range(1, len(members) - 1):
         if random.random() < 0.8:
             random.choice(members[:index]).calls.append(names[index])
@@ -140,14 +149,24 @@ def reached(members, name):
 def write_repository(directory, members, common):
     for member in members.values():
         (directory / member.name / "1").mkdir(parents=True, exist_ok=True)
-        more = "model_transaction_policy {decoupled: true}" if member.streams else "dynamic_batching {max_queue_delay_microseconds: 20000}" * member.batches
-        (directory / member.name / "config.pbtxt").write_text(TRITON_CONFIG.format(replicas=member.replicas, more=more))
+        more = (
+            "model_transaction_policy {decoupled: true}"
+            if member.streams
+            else "dynamic_batching {max_queue_delay_microseconds: 20000}" * member.batches
+        )
+        (directory / member.name / "config.pbtxt").write_text(
+            TRITON_CONFIG.format(replicas=member.replicas, more=more)
+        )
         calls = [(name, members[name].streams) for name in member.calls]
-        (directory / member.name / "1" / "model.py").write_text(common + TRITON_MODEL.format(name=member.name, calls=calls, streams=member.streams))
+        (directory / member.name / "1" / "model.py").write_text(
+            common + TRITON_MODEL.format(name=member.name, calls=calls, streams=member.streams)
+        )
 
 
 def write_application(directory, members, common):
-    (directory / "main.py").write_text(common + APPLICATION.format(members=[dataclasses.asdict(member) for member in members.values()]))
+    (directory / "main.py").write_text(
+        common + APPLICATION.format(members=[dataclasses.asdict(member) for member in members.values()])
+    )
 
 
 def read_log(path):

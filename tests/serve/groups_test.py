@@ -41,7 +41,9 @@ class Scenario:
     def deploy(self):
         self.version += 1
         common = generated.COMMON.format(version=self.version, log=str(self.log), gates=str(self.gates))
-        (generated.write_application if self.is_application else generated.write_repository)(self.files, self.members, common)
+        (generated.write_application if self.is_application else generated.write_repository)(
+            self.files, self.members, common
+        )
         troupe("model", "push", self.name, self.files)
         settings = ["timeout: 10m", "replay: none", "rollback: false", *(["cpus: 4"] * self.fills_cluster)]
         if self.is_application:
@@ -49,14 +51,27 @@ class Scenario:
         self.address = urlsplit(serving.deploy(serving.python_config(self.name, *settings), "--port", "0"))
 
     def open(self, name, request):
-        connection = http.client.HTTPConnection(self.address.hostname, self.address.port, timeout=TIMEOUT_SECONDS)
+        connection = http.client.HTTPConnection(
+            self.address.hostname, self.address.port, timeout=TIMEOUT_SECONDS
+        )
         if self.is_application:
             connection.request("POST", f"/{self.name}/{name}", json.dumps(request))
         elif self.members[name].streams:
-            connection.request("POST", f"/v2/models/{self.name}/{name}/generate_stream", json.dumps({"text_input": json.dumps(request)}))
+            connection.request(
+                "POST",
+                f"/v2/models/{self.name}/{name}/generate_stream",
+                json.dumps({"text_input": json.dumps(request)}),
+            )
         else:
-            tensor = {"name": "text_input", "datatype": "BYTES", "shape": [1, 1], "data": [json.dumps(request)]}
-            connection.request("POST", f"/v2/models/{self.name}/{name}/infer", json.dumps({"inputs": [tensor]}))
+            tensor = {
+                "name": "text_input",
+                "datatype": "BYTES",
+                "shape": [1, 1],
+                "data": [json.dumps(request)],
+            }
+            connection.request(
+                "POST", f"/v2/models/{self.name}/{name}/infer", json.dumps({"inputs": [tensor]})
+            )
         return connection
 
     def read(self, connection, name, request):
@@ -69,10 +84,16 @@ class Scenario:
                 return repr(error)
         if response.status != 200 or '"error"' in text:
             return f"{response.status} {text}"
-        texts = [json.loads(line[5:])["text_output"] for line in text.splitlines() if line.startswith("data:")] or json.loads(text)["outputs"][0]["data"]
+        texts = [
+            json.loads(line[5:])["text_output"] for line in text.splitlines() if line.startswith("data:")
+        ] or json.loads(text)["outputs"][0]["data"]
         trace = [entry for part in texts for entry in json.loads(part)]
         self.case.assertEqual([member for member, _ in trace], generated.reached(self.members, name))
-        self.case.assertEqual(len({version for _, version in trace}), 1, f"rule 1: the request has passed several versions: {trace}")
+        self.case.assertEqual(
+            len({version for _, version in trace}),
+            1,
+            f"rule 1: the request has passed several versions: {trace}",
+        )
         self.answered[request["id"]] = [member for member, _ in trace]
         return trace
 
@@ -88,7 +109,11 @@ class Scenario:
         return trace
 
     def events(self, event, request):
-        return {name: pid for kind, number, name, _, pid in generated.read_log(self.log) if (kind, number) == (event, request["id"])}
+        return {
+            name: pid
+            for kind, number, name, _, pid in generated.read_log(self.log)
+            if (kind, number) == (event, request["id"])
+        }
 
     @contextlib.contextmanager
     def held(self):
@@ -97,7 +122,10 @@ class Scenario:
         request = self.request(hold=self.random.choice(generated.reached(self.members, name)))
         connection = self.open(name, request)
         try:
-            wait_until(lambda: request["hold"] in self.events("start", request), "the request to reach the slow member")
+            wait_until(
+                lambda: request["hold"] in self.events("start", request),
+                "the request to reach the slow member",
+            )
             yield connection, name, request
         finally:
             (self.gates / request["id"]).touch()
@@ -106,16 +134,25 @@ class Scenario:
     def burst(self):
         """A failing request affects no other one of its batch."""
         names = [self.random.choice(list(self.members)) for _ in range(12)]
-        failing = [self.random.choice(generated.reached(self.members, name)) if self.random.random() < 0.2 else None for name in names]
+        failing = [
+            self.random.choice(generated.reached(self.members, name)) if self.random.random() < 0.2 else None
+            for name in names
+        ]
         with ThreadPoolExecutor(len(names)) as clients:
             results = list(clients.map(lambda name, fail: self.ask(name, fail=fail), names, failing))
-        self.case.assertEqual([isinstance(result, str) for result in results], [fail is not None for fail in failing], results)
+        self.case.assertEqual(
+            [isinstance(result, str) for result in results], [fail is not None for fail in failing], results
+        )
 
     def slow_member(self):
         with self.held() as (connection, name, request), ThreadPoolExecutor(1) as client:
             other = client.submit(self.succeed, list(self.members)[-1])
             try:
-                wait_until(other.done, f"rule 1: a member waits for the unrelated {request['hold']}", timeout=TIMEOUT_SECONDS / 6)
+                wait_until(
+                    other.done,
+                    f"rule 1: a member waits for the unrelated {request['hold']}",
+                    timeout=TIMEOUT_SECONDS / 6,
+                )
             finally:
                 (self.gates / request["id"]).touch()
             other.result()
@@ -127,7 +164,10 @@ class Scenario:
             # A connection that is closed right after its request counts as half-closed, so this one is reset.
             connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             connection.close()
-            wait_until(lambda: self.events("start", request) == self.events("end", request), "rule 2: the request to be cancelled in all members")
+            wait_until(
+                lambda: self.events("start", request) == self.events("end", request),
+                "rule 2: the request to be cancelled in all members",
+            )
 
     def kill(self):
         with self.held() as (connection, name, request):
@@ -170,16 +210,29 @@ class Scenario:
     def check_log(self):
         starts = [entry for entry in generated.read_log(self.log) if entry[0] == "start"]
         runs = collections.Counter((request, name) for _, request, name, _, _ in starts)
-        self.case.assertEqual({key: count for key, count in runs.items() if count > 1}, {}, "rule 2: these requests have run twice")
-        self.case.assertLessEqual({(request, name) for request, names in self.answered.items() for name in names}, runs.keys())
+        self.case.assertEqual(
+            {key: count for key, count in runs.items() if count > 1},
+            {},
+            "rule 2: these requests have run twice",
+        )
+        self.case.assertLessEqual(
+            {(request, name) for request, names in self.answered.items() for name in names}, runs.keys()
+        )
 
     def check_processes(self):
         processes = {(name, pid) for _, _, name, _, pid in generated.read_log(self.log)}
-        self.case.assertEqual(len({pid for _, pid in processes}), len(processes), "rule 1: members share a process")
+        self.case.assertEqual(
+            len({pid for _, pid in processes}), len(processes), "rule 1: members share a process"
+        )
 
     def run(self):
         self.deploy()
-        steps = [self.slow_member, self.leaving_client, self.kill, self.random.choice([self.update, self.roll_back])]
+        steps = [
+            self.slow_member,
+            self.leaving_client,
+            self.kill,
+            self.random.choice([self.update, self.roll_back]),
+        ]
         try:
             for step in [self.burst, *self.random.sample(steps, len(steps)), self.burst]:
                 step()
@@ -191,7 +244,11 @@ class Scenario:
 
 class Groups(unittest.TestCase):
     def test_generated_groups(self):
-        seeds = [int(os.environ["TROUPE_SEED"])] if "TROUPE_SEED" in os.environ else range(1, int(os.environ.get("TROUPE_SEEDS", "2")) + 1)
+        seeds = (
+            [int(os.environ["TROUPE_SEED"])]
+            if "TROUPE_SEED" in os.environ
+            else range(1, int(os.environ.get("TROUPE_SEEDS", "2")) + 1)
+        )
         for seed in seeds:
             with self.subTest(seed=seed):
                 Scenario(self, seed).run()

@@ -38,14 +38,21 @@ class Handlers(unittest.TestCase):
         serving.push("mirror", {"model.py": MIRROR})
         address = serving.handler_address(serving.deploy("mirror", "--port", "0"))
         status, text = serving.fetch(address + "/a%20b?c=%20", bytes(3_000_000))
-        self.assertEqual((status, json.loads(text)), (201, {"method": "POST", "path": "/a b", "query": "c=%20", "size": 3_000_000}))
-        self.assertEqual([serving.fetch(address + path)[0] for path in ("/refuse", "/odd", "")], [400, 500, 201])
+        self.assertEqual(
+            (status, json.loads(text)),
+            (201, {"method": "POST", "path": "/a b", "query": "c=%20", "size": 3_000_000}),
+        )
+        self.assertEqual(
+            [serving.fetch(address + path)[0] for path in ("/refuse", "/odd", "")], [400, 500, 201]
+        )
 
     def test_other_models_have_no_handler(self) -> None:
         serving.push_digits(5)
         troupe("model", "push", "scale", shutil.which("snippet_model"))
         for name in ("digits", "scale"):
-            self.assertEqual(serving.fetch(serving.handler_address(serving.deploy(name, "--port", "0")))[0], 404)
+            self.assertEqual(
+                serving.fetch(serving.handler_address(serving.deploy(name, "--port", "0")))[0], 404
+            )
 
     def test_a_replaced_version_finishes_its_queue(self) -> None:
         request = {"text_input": "", "inputs": [{"name": "x", "datatype": "FP32", "shape": [1], "data": [2]}]}
@@ -56,8 +63,15 @@ class Handlers(unittest.TestCase):
             address = serving.deploy(serving.python_config(name, "queue: 2", "timeout: 5m"), "--port", "0")
             gateway = serving.pid_of("::Gateway")
             with ThreadPoolExecutor(4) as pool:
-                requests = [pool.submit(serving.fetch, address + route if route else serving.handler_address(address), request) for _ in range(4)]
-                wait_until(lambda requests=requests: any(one.done() for one in requests))  # The queue is full.
+                requests = [
+                    pool.submit(
+                        serving.fetch, address + route if route else serving.handler_address(address), request
+                    )
+                    for _ in range(4)
+                ]
+                wait_until(
+                    lambda requests=requests: any(one.done() for one in requests)
+                )  # The queue is full.
                 for version in range(2):  # After the second update, the first routing table is unused.
                     serving.push(name, {"model.py": GATED.format(gate="/") + f"# {version}"})
                     serving.deploy(name)

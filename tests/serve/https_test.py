@@ -17,7 +17,14 @@ from support.waiting import wait_until
 def certify(directory: Path, serial: int) -> None:
     """Writes a new certificate for this machine, and its key."""
     arguments = f"req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=localhost -set_serial {serial}"
-    files = ["-addext", "subjectAltName=IP:127.0.0.1", "-keyout", directory / "new.key", "-out", directory / "new.pem"]
+    files = [
+        "-addext",
+        "subjectAltName=IP:127.0.0.1",
+        "-keyout",
+        directory / "new.key",
+        "-out",
+        directory / "new.pem",
+    ]
     subprocess.run(["openssl", *arguments.split(), *files], check=True, capture_output=True)
     for ending in ("key", "pem"):
         # File times may have a resolution of one second, so each certificate gets a distinct time.
@@ -39,12 +46,19 @@ class Https(unittest.TestCase):
         """Returns the serial number of the server's certificate."""
         endpoint = self.address.split("/")[2].split(":")
         trusted = ssl.create_default_context(cafile=self.directory / "own.pem")
-        with socket.create_connection((endpoint[0], int(endpoint[1]))) as plain, trusted.wrap_socket(plain, server_hostname=endpoint[0]) as link:
+        with (
+            socket.create_connection((endpoint[0], int(endpoint[1]))) as plain,
+            trusted.wrap_socket(plain, server_hostname=endpoint[0]) as link,
+        ):
             return int(link.getpeercert()["serialNumber"], 16)
 
     def test_clients_that_trust_the_certificate_are_served(self) -> None:
         trusted = ssl.create_default_context(cafile=self.directory / "own.pem")
-        one = b'{"inputs":[{"name":"x","datatype":"FP32","shape":[100000],"data":[' + b"1.5," * 99999 + b"1.5]}]}"
+        one = (
+            b'{"inputs":[{"name":"x","datatype":"FP32","shape":[100000],"data":['
+            + b"1.5," * 99999
+            + b"1.5]}]}"
+        )
         request = urllib.request.Request(self.address + "/infer", one)
         with urllib.request.urlopen(request, timeout=60, context=trusted) as response:
             self.assertEqual(response.read().count(b"1.5"), 100000)
@@ -62,7 +76,9 @@ class Https(unittest.TestCase):
 
     def test_requests_have_ids_and_are_logged(self) -> None:
         trusted = ssl.create_default_context(cafile=self.directory / "own.pem")
-        request = urllib.request.Request(self.address, headers={"X-Request-Id": "mine-1", "User-Agent": 'a "b"\\'})
+        request = urllib.request.Request(
+            self.address, headers={"X-Request-Id": "mine-1", "User-Agent": 'a "b"\\'}
+        )
         with urllib.request.urlopen(request, timeout=60, context=trusted) as response:
             self.assertEqual(response.headers["X-Request-Id"], "mine-1")
         log = self.directory / "access.log"
@@ -78,7 +94,16 @@ class Https(unittest.TestCase):
         options = ("--port", port, "--certificate", "empty.pem")
         failed = troupe("serve", "deploy", serving.python_config("echo"), *options, status=None)
         self.assertIn("empty.pem does not contain a certificate", failed.stderr)
-        options = ("--port", port, "--certificate", "own.pem", "--certificate-key", "own.key", "--access-log", "access.log")
+        options = (
+            "--port",
+            port,
+            "--certificate",
+            "own.pem",
+            "--certificate-key",
+            "own.key",
+            "--access-log",
+            "access.log",
+        )
         serving.deploy(serving.python_config("echo"), *options)
 
 

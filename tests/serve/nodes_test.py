@@ -23,7 +23,11 @@ class Nodes(ClusterCase):
         """Returns the head's port."""
         port = free_port()
         self.start_head("--port", port)
-        variables = {"TROUPE_HOME": str(self.far), "TROUPE_BLOBS": str(self.far / "blobs"), "TROUPE_HEAD": self.head.address}
+        variables = {
+            "TROUPE_HOME": str(self.far),
+            "TROUPE_BLOBS": str(self.far / "blobs"),
+            "TROUPE_HEAD": self.head.address,
+        }
         self.start_node("--name", "far", TROUPE_TOKEN=(self.home / "token").read_text().strip(), **variables)
         return port
 
@@ -32,7 +36,10 @@ class Nodes(ClusterCase):
 
     def test_files_are_transferred_and_deployments_survive_a_restart(self) -> None:
         self.start_cluster()
-        serving.push("echo", {"model.py": "def predict(model, inputs): return inputs", "large": "x" * 3_000_000, "empty": ""})
+        serving.push(
+            "echo",
+            {"model.py": "def predict(model, inputs): return inputs", "large": "x" * 3_000_000, "empty": ""},
+        )
         address = serving.deploy(serving.python_config("echo"), "--port", "0")
         self.assertTrue(any((self.far / "blobs" / "files").iterdir()))
         self.assertEqual(serving.fetch(address)[0], 200)

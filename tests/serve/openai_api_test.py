@@ -16,10 +16,17 @@ from openai_case import ApiCase, numbers
 class Requests(ApiCase):
     def test_unknown_fields_pass_through(self):
         self.deploy_engine()
-        fields = {"tools": [{"type": "function", "function": {"name": 'a"}\\'}}], "seed": 2**63, "logprobs": True, "top_p": 0.1}
+        fields = {
+            "tools": [{"type": "function", "function": {"name": 'a"}\\'}}],
+            "seed": 2**63,
+            "logprobs": True,
+            "top_p": 0.1,
+        }
         response = self.chat("é\n", **fields)
         self.assertEqual(response["request"], self.body("é\n", **fields))
-        self.assertEqual((response["model"], response["choices"][0]["message"]["content"]), (self.name, numbers(3)))
+        self.assertEqual(
+            (response["model"], response["choices"][0]["message"]["content"]), (self.name, numbers(3))
+        )
         self.assertEqual([model["id"] for model in self.post(None, "models")[1]["data"]], [self.name])
         self.assertEqual(self.post(None, f"models/{self.name}")[1]["object"], "model")
 
@@ -27,9 +34,13 @@ class Requests(ApiCase):
         self.deploy_engine()
         events = self.stream().all()
         self.assertTrue(all(event["choices"] and event["model"] == self.name for event in events[:-1]))
-        self.assertEqual(self.stream(stream_options={"include_usage": True}).all()[-2]["usage"]["total_tokens"], 13)
+        self.assertEqual(
+            self.stream(stream_options={"include_usage": True}).all()[-2]["usage"]["total_tokens"], 13
+        )
         self.chat()
-        counts = [self.metric(f"troupe_llm_{name}_tokens_total") for name in ("prompt", "cached", "completion")]
+        counts = [
+            self.metric(f"troupe_llm_{name}_tokens_total") for name in ("prompt", "cached", "completion")
+        ]
         self.assertEqual(counts, [30, 12, 9])
         self.assertEqual(self.metric("troupe_llm_time_to_first_token_seconds_count"), 2)
         self.assertEqual(self.metric("troupe_llm_inter_token_latency_seconds_count"), 4)
@@ -50,7 +61,11 @@ class Requests(ApiCase):
             (self.body(stream="yes"), 400, "stream must be true or false"),
             (self.body("x" * (65 << 20)), 413, "at most 64MiB"),
             (self.body(fake={"status": 400, "body": {"detail": "too long"}}, stream=True), 400, "too long"),
-            (self.body(fake={"status": 501, "body": {"error": {"message": "no embeddings"}}}), 400, "no embeddings"),
+            (
+                self.body(fake={"status": 501, "body": {"error": {"message": "no embeddings"}}}),
+                400,
+                "no embeddings",
+            ),
             (None, 405, "must be POST"),
         ):
             self.assert_error(self.post(body), status, expected)
@@ -68,7 +83,9 @@ class Requests(ApiCase):
         self.deploy_engine()
         for end, expected in (("cut", "before its response was complete"), ("error", "out of memory")):
             self.assertIn(expected, self.stream(fake={"end": end}).all()[-1]["error"]["message"])
-        self.assert_error(self.post(self.body(stream=True, max_tokens=0, fake={"end": "error"})), 500, "out of memory")
+        self.assert_error(
+            self.post(self.body(stream=True, max_tokens=0, fake={"end": "error"})), 500, "out of memory"
+        )
 
     def test_disconnect_cancels(self):
         for lines in ((), ("cpus: 0.5",)):
@@ -113,7 +130,10 @@ class Requests(ApiCase):
         first = [self.chat(opening)["pid"] for opening in openings]
         self.assertEqual(sorted(map(first.count, set(first))), [2, 2, 2])
         for opening, pid in reversed(list(zip(openings, first))):
-            messages = [{"role": role, "content": text} for role, text in (("user", opening), ("assistant", "Yes"), ("user", "Why?"))]
+            messages = [
+                {"role": role, "content": text}
+                for role, text in (("user", opening), ("assistant", "Yes"), ("user", "Why?"))
+            ]
             self.assertEqual(self.chat(messages=messages)["pid"], pid)
         popular = [self.held(1, openings[0]) for _ in range(12)]
         self.assertGreater(len({stream.next()["pid"] for stream in popular}), 1)
@@ -123,7 +143,12 @@ class Requests(ApiCase):
         push("v1", {"model.py": "def handle(model, request):\n    return {'path': request['path']}"})
         troupe("serve", "deploy", python_config("v1"))
         self.addCleanup(troupe, "serve", "delete", "v1")
-        for body, route in ((None, "models"), (None, "hello"), ({"model": "mine"}, "chat/completions"), (b"{", "completions")):
+        for body, route in (
+            (None, "models"),
+            (None, "hello"),
+            ({"model": "mine"}, "chat/completions"),
+            (b"{", "completions"),
+        ):
             self.assertEqual(self.post(body, route), (200, {"path": "/" + route}))
         self.assertEqual(self.chat()["model"], self.name)
 
@@ -138,7 +163,10 @@ class Requests(ApiCase):
         metrics = fetch(self.url.removesuffix("/v1") + "/metrics", Authorization="Bearer first")[1]
         for key, count in (("first", 6), ("second", 7)):
             fingerprint = hashlib.sha256(key.encode()).hexdigest()[:8]
-            self.assertRegex(metrics, rf'troupe_llm_key_completion_tokens_total{{[^}}]*key="{fingerprint}"[^}}]*}} {count}\n')
+            self.assertRegex(
+                metrics,
+                rf'troupe_llm_key_completion_tokens_total{{[^}}]*key="{fingerprint}"[^}}]*}} {count}\n',
+            )
         wait_until(lambda: status_of(self.name)["answered"] == 3)
 
 

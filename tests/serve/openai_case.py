@@ -22,7 +22,12 @@ def process_exists(pid):
 
 
 def text_of(events):
-    return "".join(choice["delta"].get("content", "") for event in events if isinstance(event, dict) for choice in event.get("choices", []))
+    return "".join(
+        choice["delta"].get("content", "")
+        for event in events
+        if isinstance(event, dict)
+        for choice in event.get("choices", [])
+    )
 
 
 def numbers(count):
@@ -81,11 +86,21 @@ class ApiCase(unittest.TestCase):
 
     def engine_config(self, *lines, args=(), version="1"):
         push(self.name, {"weights": version})
-        command = [sys.executable, str(FAKE_ENGINE), "--port", "${port}", "--log", str(self.log), *map(str, args)]
+        command = [
+            sys.executable,
+            str(FAKE_ENGINE),
+            "--port",
+            "${port}",
+            "--log",
+            str(self.log),
+            *map(str, args),
+        ]
         return python_config(self.name, f"engine: {{command: {json.dumps(command)}}}", *lines)
 
     def deploy(self, config, *options):
-        self.url = json.loads(troupe("serve", "deploy", config, "--port", "0", "--json", *options).stdout)["base_url"]
+        self.url = json.loads(troupe("serve", "deploy", config, "--port", "0", "--json", *options).stdout)[
+            "base_url"
+        ]
 
     def deploy_engine(self, *lines, **options):
         self.deploy(self.engine_config(*lines, **options))
@@ -112,7 +127,11 @@ class ApiCase(unittest.TestCase):
         return self.stream(content, fake={"gate": str(self.gate), "gate_at": at}, **fields)
 
     def logged(self, event):
-        return [entry for entry in map(json.loads, self.log.read_text().split("\n")[:-1]) if entry["event"] == event]
+        return [
+            entry
+            for entry in map(json.loads, self.log.read_text().split("\n")[:-1])
+            if entry["event"] == event
+        ]
 
     def wait_for(self, event, count):
         wait_until(lambda: len(self.logged(event)) >= count, lambda: (event, self.log.read_text()))
@@ -120,8 +139,14 @@ class ApiCase(unittest.TestCase):
 
     def metric(self, name):
         """Returns the sum of the series of this deployment."""
-        lines = fetch(self.url.removesuffix("/v1") + "/metrics", Authorization="Bearer " + os.environ["TROUPE_TOKEN"])[1].splitlines()
-        return sum(float(line.split()[-1]) for line in lines if line.startswith(name + "{") and f'model="{self.name}"' in line)
+        lines = fetch(
+            self.url.removesuffix("/v1") + "/metrics", Authorization="Bearer " + os.environ["TROUPE_TOKEN"]
+        )[1].splitlines()
+        return sum(
+            float(line.split()[-1])
+            for line in lines
+            if line.startswith(name + "{") and f'model="{self.name}"' in line
+        )
 
     def assert_complete(self, stream, count=3):
         events = stream.all()

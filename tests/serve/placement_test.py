@@ -30,11 +30,15 @@ class Placement(ClusterCase):
     def test_a_gateway_starts_on_a_node_that_accepts_work(self):
         self.start_cluster("a", "b")
         troupe("drain", "a")
-        self.assertIn("a is drained", troupe("serve", "deploy", "echo", "--port", "0", "--node", "a", status=1).stderr)
+        self.assertIn(
+            "a is drained", troupe("serve", "deploy", "echo", "--port", "0", "--node", "a", status=1).stderr
+        )
         self.assertIn("the gateway runs on node b\n", troupe("serve", "deploy", "echo", "--port", "0").stdout)
         troupe("serve", "stop")
         troupe("drain", "b")
-        self.assertIn("no node accepts work", troupe("serve", "deploy", "echo", "--port", "0", status=1).stderr)
+        self.assertIn(
+            "no node accepts work", troupe("serve", "deploy", "echo", "--port", "0", status=1).stderr
+        )
 
     def test_a_node_that_shuts_down_removes_the_files_of_a_killed_gateway(self):
         scratch = serving.temporary_directory()
@@ -65,7 +69,15 @@ class Placement(ClusterCase):
 
         wait_until(is_back, lambda: troupe("serve", "status").stdout)
         self.assertRegex(troupe("serve", "status").stdout, r"\nnode b: http://\S+\n$")
-        wait_until(lambda: sum("Gateway" in actor["class"] and actor["phase"] != "dead" for actor in self.listed("actors")) == 1)
+        wait_until(
+            lambda: (
+                sum(
+                    "Gateway" in actor["class"] and actor["phase"] != "dead"
+                    for actor in self.listed("actors")
+                )
+                == 1
+            )
+        )
 
     def test_a_gateway_on_a_chosen_node_stays_and_is_unavailable(self):
         self.start_cluster("a", "b")
@@ -75,7 +87,10 @@ class Placement(ClusterCase):
         self.assertEqual((status["state"], status["live"], status["addresses"]), ("unavailable", False, []))
         troupe("drain", "b", "--undo")
         # One answer must have both, because the controller may notice the end of the old gateway only now.
-        wait_until(lambda: re.search(r"(?s) live .*node b: http://", troupe("serve", "status").stdout), lambda: troupe("serve", "status").stdout)
+        wait_until(
+            lambda: re.search(r"(?s) live .*node b: http://", troupe("serve", "status").stdout),
+            lambda: troupe("serve", "status").stdout,
+        )
 
     def test_a_cluster_with_users_gives_a_gateway_a_key(self):
         self.start_cluster("a")
@@ -86,11 +101,17 @@ class Placement(ClusterCase):
         self.assertEqual(file.stat().st_mode & 0o77, 0)
         address = serving.handler_address(json.loads(done.stdout)["address"])
         self.assertEqual(serving.fetch(address)[0], 401)
-        self.assertEqual(serving.fetch(address, Authorization="Bearer " + file.read_text().strip()), (200, "served"))
+        self.assertEqual(
+            serving.fetch(address, Authorization="Bearer " + file.read_text().strip()), (200, "served")
+        )
         self.assertTrue(self.deploy("--port", "0", "--host", "127.0.0.1")["requires_key"])
-        self.assertIn("different options", troupe("serve", "deploy", "echo", "--port", "0", "--no-key", status=1).stderr)
+        self.assertIn(
+            "different options", troupe("serve", "deploy", "echo", "--port", "0", "--no-key", status=1).stderr
+        )
         troupe("serve", "stop")
-        self.assertEqual(serving.fetch(serving.handler_address(self.deploy("--port", "0", "--no-key")["address"]))[0], 200)
+        self.assertEqual(
+            serving.fetch(serving.handler_address(self.deploy("--port", "0", "--no-key")["address"]))[0], 200
+        )
 
     @unittest.skipUnless(can_create_namespace("net"), "it needs network namespaces")
     def test_only_an_address_that_works_here_is_printed(self):
@@ -100,14 +121,32 @@ class Placement(ClusterCase):
         link = f"ip link add far type veth peer name near netns {self.head.pid} && ip address add 10.0.0.2/24 dev far && ip link set far up"
         peer = f"nsenter -t {self.head.pid} -n sh -c 'ip address add 10.0.0.1/24 dev near && ip link set near up'"
         self.env["TROUPE_HEAD"] = f"10.0.0.1:{port}"
-        self.start_node("--name", "far", "--host", "10.0.0.2", prefix=in_namespace("net", f"ip link set lo up && {link} && {peer}"))
+        self.start_node(
+            "--name",
+            "far",
+            "--host",
+            "10.0.0.2",
+            prefix=in_namespace("net", f"ip link set lo up && {link} && {peer}"),
+        )
         output = self.call(*here, "troupe", "serve", "deploy", "echo")
         self.assertIn("serving on node far, but only for clients on that machine", output)
         self.assertNotIn("http://", output)
         self.assertIn("(only for clients on that machine)", self.call(*here, "troupe", "serve", "status"))
         self.call(*here, "troupe", "serve", "stop")
         (self.work / "key").write_text("word")
-        output = self.call(*here, "troupe", "serve", "deploy", "echo", "--host", "0.0.0.0", "--port", "8001", "--key-file", "key")
+        output = self.call(
+            *here,
+            "troupe",
+            "serve",
+            "deploy",
+            "echo",
+            "--host",
+            "0.0.0.0",
+            "--port",
+            "8001",
+            "--key-file",
+            "key",
+        )
         self.assertIn("serving at http://10.0.0.2:8001/v2/models/echo\n", output)
 
 

@@ -68,7 +68,12 @@ class PythonModels(unittest.TestCase):
     def output(self, name: str, text: str = "", **parameters: int) -> Any:
         """Returns the data of the output, or the error."""
         inputs = [{"name": "text", "datatype": "BYTES", "shape": [1], "data": [text]}]
-        request = {"id": None, "parameters": None, "inputs": inputs, "outputs": [{"name": name, "parameters": parameters}] if name else None}
+        request = {
+            "id": None,
+            "parameters": None,
+            "inputs": inputs,
+            "outputs": [{"name": name, "parameters": parameters}] if name else None,
+        }
         response = json.loads(serving.fetch(self.address + "/infer", request)[1])
         return response.get("error") or response["outputs"][0]["data"]
 
@@ -82,16 +87,26 @@ class PythonModels(unittest.TestCase):
         self.assertIn("out of range for UINT8", self.output("length", "x" * 256))
 
     def test_a_masked_score_is_classified(self) -> None:
-        self.assertEqual(self.output("scores", classification=2), ["1.000000:1", f"{-2.0**127:f}:0"])
+        self.assertEqual(self.output("scores", classification=2), ["1.000000:1", f"{-(2.0**127):f}:0"])
 
     def test_responses_are_valid_json_for_any_content(self) -> None:
         self.assertIn("binary_data_output", self.output(""))
         self.assertIn("'usual\ufffd'", serving.fetch(self.address + "%FF")[1])
-        self.assertIn('"text_output":"?","logprob":"-Infinity"', serving.fetch(self.address + "/generate_stream", {"text_input": ""})[1])
+        self.assertIn(
+            '"text_output":"?","logprob":"-Infinity"',
+            serving.fetch(self.address + "/generate_stream", {"text_input": ""})[1],
+        )
 
     def test_a_file_can_be_the_raw_body(self) -> None:
-        serving.push("echo", {"model.py": 'INPUTS = {"file": ("BYTES", [1])}\ndef predict(model, inputs): return inputs'})
-        response = serving.fetch(serving.deploy(serving.python_config("echo")) + "/infer", b"GIF89a", **{"Inference-Header-Content-Length": "0"})[1]
+        serving.push(
+            "echo",
+            {"model.py": 'INPUTS = {"file": ("BYTES", [1])}\ndef predict(model, inputs): return inputs'},
+        )
+        response = serving.fetch(
+            serving.deploy(serving.python_config("echo")) + "/infer",
+            b"GIF89a",
+            **{"Inference-Header-Content-Length": "0"},
+        )[1]
         self.assertEqual(response[-10:], "\6\0\0\0GIF89a")
 
     def test_functions_may_be_async_and_read_their_command_line(self) -> None:
@@ -111,7 +126,9 @@ class PythonModels(unittest.TestCase):
         file = serving.temporary_directory() / "texts.joblib"
         subprocess.run([sys.executable, "-c", TEXTS, file], check=True)
         troupe("model", "push", "texts", str(file))
-        request = {"inputs": [{"name": "input", "datatype": "BYTES", "shape": [2], "data": ["so müde", "so good"]}]}
+        request = {
+            "inputs": [{"name": "input", "datatype": "BYTES", "shape": [2], "data": ["so müde", "so good"]}]
+        }
         response = serving.fetch(serving.deploy(serving.python_config("texts")) + "/infer", request)[1]
         self.assertEqual(json.loads(response)["outputs"][0]["data"], ["no", "yes"])
 
@@ -120,7 +137,9 @@ class PythonModels(unittest.TestCase):
         url = urlsplit(self.address)
         with socket.create_connection((url.hostname, url.port)):
             serving.deploy(serving.python_config("pid"))
-        pid = json.loads(serving.fetch(f"http://{url.netloc}/v2/models/pid/generate", {"text_input": ""})[1])["text_output"]
+        pid = json.loads(serving.fetch(f"http://{url.netloc}/v2/models/pid/generate", {"text_input": ""})[1])[
+            "text_output"
+        ]
         self.assertEqual(sum(one.is_socket() for one in Path("/proc", pid, "fd").iterdir()), 1)
 
 
@@ -143,7 +162,10 @@ class Responses(unittest.TestCase):
         serving.push("picky", {"model.py": PICKY})
         address = serving.deploy(serving.python_config("picky"))
         one = {"name": "x", "datatype": "FP32", "shape": [1], "data": [2]}
-        self.assertIn('"datatype":"FP32","shape":[1],"data":[4]', serving.fetch(address + "/infer", {"inputs": [one]})[1])
+        self.assertIn(
+            '"datatype":"FP32","shape":[1],"data":[4]',
+            serving.fetch(address + "/infer", {"inputs": [one]})[1],
+        )
 
 
 if __name__ == "__main__":

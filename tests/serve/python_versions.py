@@ -67,4 +67,6 @@ def versions(address: str) -> list[str] | None:
 
 
 def send_text(address: str, text: str) -> tuple[int, str]:
-    return serving.fetch(address + "/infer", {"inputs": [{"name": "t", "datatype": "BYTES", "shape": [1], "data": [text]}]})
+    return serving.fetch(
+        address + "/infer", {"inputs": [{"name": "t", "datatype": "BYTES", "shape": [1], "data": [text]}]}
+    )

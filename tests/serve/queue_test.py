@@ -41,7 +41,11 @@ class Queue(unittest.TestCase):
         client = http.client.HTTPConnection(url.netloc, timeout=60)
         self.addCleanup(client.close)
         inputs = [{"name": "word", "datatype": "BYTES", "shape": [1], "data": [word]}]
-        client.request("POST", f"{url.path}/{action}", json.dumps({"inputs": inputs, "text_input": word, "parameters": parameters}))
+        client.request(
+            "POST",
+            f"{url.path}/{action}",
+            json.dumps({"inputs": inputs, "text_input": word, "parameters": parameters}),
+        )
         return client
 
     def wait_until_full(self) -> None:
@@ -85,7 +89,10 @@ class Queue(unittest.TestCase):
         self.gate.touch()
         empty = self.send("", "generate_stream").getresponse()
         self.assertEqual((empty.getheader("Content-Type"), empty.read()), ("text/event-stream", b""))
-        self.assertRegex(self.send("2 0", "generate_stream").getresponse().read(), b'"0.5"}\n\ndata: {"error":.*ZeroDivision')
+        self.assertRegex(
+            self.send("2 0", "generate_stream").getresponse().read(),
+            b'"0.5"}\n\ndata: {"error":.*ZeroDivision',
+        )
 
     def test_deeply_nested_json_is_refused(self) -> None:
         body = b'{"text_input": "1", "parameters": ' + b"[" * 500_000 + b"]" * 500_000 + b"}"

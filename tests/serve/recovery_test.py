@@ -81,17 +81,24 @@ class Reloading(unittest.TestCase):
         self.assertIn('"name":"needy","version":"","state":"UNAVAILABLE"', serving.fetch(index, b"")[1])
         wait_until(lambda: serving.fetch(address.split("/models/")[0] + "/health/ready")[0] == 200)
         self.assertNotIn("needy", serving.fetch(index, {"ready": True})[1])
-        self.assertIn("FileNotFoundError", troupe("serve", "deploy", serving.python_config("needy"), status=None).stderr)
+        self.assertIn(
+            "FileNotFoundError", troupe("serve", "deploy", serving.python_config("needy"), status=None).stderr
+        )
         needed.touch()
         wait_until(lambda: versions(address) == ["2"])
 
     def test_a_replica_that_cannot_restart_shows_clients_no_code(self) -> None:
         once = serving.temporary_directory() / "once"
-        serving.push("once", {"model.py": f"import os\nos.mkdir('{once}')\ndef predict(model, inputs): os._exit(1)"})
+        serving.push(
+            "once", {"model.py": f"import os\nos.mkdir('{once}')\ndef predict(model, inputs): os._exit(1)"}
+        )
         address = serving.deploy(serving.python_config("once"), "--port", "0") + "/infer"
         self.addCleanup(troupe, "serve", "delete", "once")
         self.assertEqual(serving.fetch(address, {"inputs": []})[0], 500)
-        self.assertEqual(serving.fetch(address, {"inputs": []}), (503, '{"error":"no replica could be loaded; see the server log"}'))
+        self.assertEqual(
+            serving.fetch(address, {"inputs": []}),
+            (503, '{"error":"no replica could be loaded; see the server log"}'),
+        )
 
 
 if __name__ == "__main__":

@@ -27,7 +27,9 @@ def generate(model, request):
 def replicas() -> list[int]:
     """Returns the processes of the placed replicas."""
     actors = json.loads(troupe("list", "actors", "--json").stdout)
-    return [actor["pid"] for actor in actors if actor["class"].endswith("::Replica") and actor["phase"] == "alive"]
+    return [
+        actor["pid"] for actor in actors if actor["class"].endswith("::Replica") and actor["phase"] == "alive"
+    ]
 
 
 class Replicas(unittest.TestCase):
@@ -40,7 +42,9 @@ class Replicas(unittest.TestCase):
         cls.digits = serving.deploy("digits", "--port", "0")
 
     def test_killed_placed_replicas_are_restarted(self) -> None:
-        address = serving.deploy(serving.write_config("model: digits", "name: placed", "cpus: 0.5", "replicas: 2"))
+        address = serving.deploy(
+            serving.write_config("model: digits", "name: placed", "cpus: 0.5", "replicas: 2")
+        )
         before = replicas()
         self.assertEqual(len(before), 2)
         with Load(address) as load:
@@ -63,13 +67,17 @@ class Replicas(unittest.TestCase):
         troupe("serve", "delete", "writer")
 
     def test_unavailable_resources_are_reported(self) -> None:
-        failed = troupe("serve", "deploy", serving.write_config("model: digits", "name: huge", "gpus: 3"), status=None)
+        failed = troupe(
+            "serve", "deploy", serving.write_config("model: digits", "name: huge", "gpus: 3"), status=None
+        )
         self.assertIn("gpu", failed.stderr)
 
     def test_a_deployment_that_waits_for_resources_can_be_deleted(self) -> None:
         serving.deploy(serving.write_config("model: digits", "name: first", "cpus: 3"))
         second = threading.Thread(
-            target=troupe, args=("serve", "deploy", serving.write_config("model: digits", "name: second", "cpus: 3")), kwargs={"status": None}
+            target=troupe,
+            args=("serve", "deploy", serving.write_config("model: digits", "name: second", "cpus: 3")),
+            kwargs={"status": None},
         )
         second.start()
         wait_until(lambda: "second" in troupe("serve", "status").stdout)

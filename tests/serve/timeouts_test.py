@@ -40,7 +40,11 @@ def predict(model, inputs):
         for placement in ("", "cpus: 0.5"):
             address = serve("endless", logging_model()[1], "timeout: 1s", "stream_timeout: 2s", placement)
             self.assertEqual(serving.fetch(address + "/generate", {"text_input": "forever"})[0], 504)
-            last_event = serving.fetch(address + "/generate_stream", {"text_input": "forever"})[1].strip().splitlines()[-1]
+            last_event = (
+                serving.fetch(address + "/generate_stream", {"text_input": "forever"})[1]
+                .strip()
+                .splitlines()[-1]
+            )
             self.assertIn("time limit (stream_timeout)", last_event)
             wait_until(lambda at=address: "done" in serving.fetch(at + "/generate", {"text_input": "a"})[1])
 

@@ -31,23 +31,34 @@ class Updates(unittest.TestCase):
 
     def test_a_failed_update_stops_no_replica(self) -> None:
         loads = serving.temporary_directory()
-        serving.push("kept", {"model.py": f"import os\nos.mkdir('{loads}/%d' % os.getpid())\ndef predict(model, inputs): return inputs"})
+        serving.push(
+            "kept",
+            {
+                "model.py": f"import os\nos.mkdir('{loads}/%d' % os.getpid())\ndef predict(model, inputs): return inputs"
+            },
+        )
         serving.deploy(serving.python_config("kept", "replicas: 2"), "--port", "0")
         serving.push("kept", {"model.py": "raise RuntimeError('it is broken')"})
-        failed = troupe("serve", "deploy", serving.python_config("kept", "traffic: {1: 50, 2: 50}"), status=None)
+        failed = troupe(
+            "serve", "deploy", serving.python_config("kept", "traffic: {1: 50, 2: 50}"), status=None
+        )
         self.assertIn("it is broken", failed.stderr)
         self.assertEqual([Path("/proc", pid.name).exists() for pid in loads.iterdir()], [True, True])
 
     def test_two_labels_of_one_version_share_its_replicas(self) -> None:
         serve_with_dependency("twice")
         troupe("model", "promote", "twice", "stable")
-        self.assertEqual(versions(serving.deploy(serving.python_config("twice", "traffic: {1: 10, stable: 90}"))), ["1"])
+        self.assertEqual(
+            versions(serving.deploy(serving.python_config("twice", "traffic: {1: 10, stable: 90}"))), ["1"]
+        )
 
     def test_a_deploy_that_is_overtaken_reports_it(self) -> None:
         begun = serving.temporary_directory() / "begun"
         serving.push("slow", {"model.py": f"import os, time\nos.mkdir('{begun}')\ntime.sleep(1000)"})
         with ThreadPoolExecutor() as shell:
-            first = shell.submit(troupe, "serve", "deploy", serving.python_config("slow"), "--port", "0", status=None)
+            first = shell.submit(
+                troupe, "serve", "deploy", serving.python_config("slow"), "--port", "0", status=None
+            )
             wait_until(begun.exists)
             serve_with_dependency("slow")
         self.assertIn("updated by another command", first.result().stderr)
@@ -67,7 +78,10 @@ class LiveTraffic(unittest.TestCase):
             for change in range(20):
                 troupe("serve", "deploy", f"digits@{1 + change % 2}")
                 if change % 4 == 0:
-                    self.assertIn("it is broken", troupe("serve", "deploy", "broken", "--name", "digits", status=None).stderr)
+                    self.assertIn(
+                        "it is broken",
+                        troupe("serve", "deploy", "broken", "--name", "digits", status=None).stderr,
+                    )
                     canary.write_text(f"model: digits\ntraffic: {{1: {100 - change}, 2: {change}}}\n")
                     troupe("serve", "deploy", str(canary))
                 if change % 2 == 0:
@@ -96,7 +110,9 @@ class LiveTraffic(unittest.TestCase):
     def test_after_a_rollback_the_old_version_responds(self) -> None:
         for number in (1, 2):
             begin = "import time\ntime.sleep(2)\n" if number == 1 else ""
-            serving.push("turns", {"model.py": f"{begin}def predict(model, inputs): return {{'y': [{number}]}}"})
+            serving.push(
+                "turns", {"model.py": f"{begin}def predict(model, inputs): return {{'y': [{number}]}}"}
+            )
             address = serving.deploy(serving.python_config("turns"))
         troupe("serve", "rollback", "turns")
         self.assertIn('"model_version":"1"', serving.fetch(address + "/infer", {"inputs": []})[1])

@@ -58,7 +58,13 @@ class Files(ClusterCase):
 
     def test_trials_get_their_program_and_return_their_files(self) -> None:
         self.add_node("far", 2, self.directory / "far")
-        for name, text in {"train.py": TRIAL, "s.yaml": SWEEP, "data/letter": "e", "ignored": "", ".gitignore": "ignored"}.items():
+        for name, text in {
+            "train.py": TRIAL,
+            "s.yaml": SWEEP,
+            "data/letter": "e",
+            "ignored": "",
+            ".gitignore": "ignored",
+        }.items():
             Path(name).write_text(text)
         self.assertIn("troupe node --cpus 0", troupe("sweep", "run", "s.yaml", status=None).stderr)
         self.add_node("near", 0, self.disk)
@@ -74,8 +80,12 @@ class Files(ClusterCase):
     def test_a_trial_keeps_its_files_when_its_node_is_drained(self) -> None:
         self.add_node("near", 0, self.disk)
         self.add_node("far", 1, self.directory / "far")
-        Path("trial").write_text(f'cd "$TROUPE_TRIAL_DIR"; [ -d saved ] || {{ mkdir saved; touch {self.directory}/runs; sleep 1000; }}; echo loss=1')
-        sweep = subprocess.Popen(["troupe", "sweep", "run", "sh", "x=1", "--metric", "loss", "--set", "command=[sh, trial]"])
+        Path("trial").write_text(
+            f'cd "$TROUPE_TRIAL_DIR"; [ -d saved ] || {{ mkdir saved; touch {self.directory}/runs; sleep 1000; }}; echo loss=1'
+        )
+        sweep = subprocess.Popen(
+            ["troupe", "sweep", "run", "sh", "x=1", "--metric", "loss", "--set", "command=[sh, trial]"]
+        )
         self.addCleanup(sweep.kill)
         wait_until((self.directory / "runs").exists)
         troupe("drain", "far", "--in", "60s")
@@ -89,9 +99,14 @@ class Files(ClusterCase):
         troupe("job", "submit", "--upload-workdir", "--wait", "--", "grep", "e", "data/letter")
 
     def test_a_program_may_change_its_directory_before_it_joins(self) -> None:
-        for node, disk, directory in (("far", self.directory / "far", str(self.directory)), ("near", self.disk, "data")):
+        for node, disk, directory in (
+            ("far", self.directory / "far", str(self.directory)),
+            ("near", self.disk, "data"),
+        ):
             self.add_node(node, 1, disk)
-            subprocess.run(["watched"], input=b"", env=os.environ | {"WATCHED_FOLDER": directory}, check=True, timeout=60)
+            subprocess.run(
+                ["watched"], input=b"", env=os.environ | {"WATCHED_FOLDER": directory}, check=True, timeout=60
+            )
             troupe("kill", "node:" + node)
 
     def test_large_files_are_fetched_from_other_nodes_and_verified(self) -> None:
@@ -108,7 +123,13 @@ class Files(ClusterCase):
             address = serving.deploy(serving.python_config("count", f"node: {node}"), "--port", "0")
             self.assertEqual(serving.fetch(address.replace("/v2/models", "")), (200, "3000000"))
 
-        serving.push("count", {"model.py": "def handle(model, request): return open('weights').read().count('w')", "weights": weights})
+        serving.push(
+            "count",
+            {
+                "model.py": "def handle(model, request): return open('weights').read().count('w')",
+                "weights": weights,
+            },
+        )
         serve_on("first")
         write(self.directory / "first", weights.upper())
         serve_on("second")  # This node gets the file from the head.

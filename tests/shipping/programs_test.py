@@ -34,7 +34,11 @@ class Programs(ClusterCase):
         self.disk = self.directory / "disk"
         self.disk.mkdir()
         self.env.pop("LD_LIBRARY_PATH", None)
-        self.env |= {"TROUPE_HOME": str(self.disk / "home"), "TROUPE_TOKEN": "5a" * 32, "TROUPE_HEAD": f"{self.network.address(2)}:7000"}
+        self.env |= {
+            "TROUPE_HOME": str(self.disk / "home"),
+            "TROUPE_TOKEN": "5a" * 32,
+            "TROUPE_HEAD": f"{self.network.address(2)}:7000",
+        }
         self.install("a", 42)
         self.start_head()
 
@@ -54,7 +58,16 @@ class Programs(ClusterCase):
         return super().start_head("--host", self.network.address(2), "--port", "7000", prefix=self.on("c"))
 
     def add_node(self, host, cpus=2, setup="true"):
-        arguments = ["--name", host, "--host", self.network.address(NAMES.index(host)), "--cpus", str(cpus), "--object-memory", "32MiB"]
+        arguments = [
+            "--name",
+            host,
+            "--host",
+            self.network.address(NAMES.index(host)),
+            "--cpus",
+            str(cpus),
+            "--object-memory",
+            "32MiB",
+        ]
         return self.start_node(*arguments, prefix=self.on(host, setup=setup))
 
     def on_driver_host(self, *arguments, status=0):
@@ -89,7 +102,9 @@ class Programs(ClusterCase):
     def test_a_preloaded_library_is_shipped(self):
         self.add_node("b")
         shutil.copy(BIN / "answer_41" / "libanswer.so", self.directory / "a" / "project" / "libother.so")
-        output = self.on_driver_host("env", f"LD_PRELOAD={self.disk}/project/libother.so", "./shipped", "every_node")
+        output = self.on_driver_host(
+            "env", f"LD_PRELOAD={self.disk}/project/libother.so", "./shipped", "every_node"
+        )
         self.assertIn("report b:41\n", output)
 
     def test_a_missing_system_library_is_shipped(self):
@@ -97,9 +112,16 @@ class Programs(ClusterCase):
         node = self.add_node("b")
         upper, work = self.directory / "layers" / "upper", self.directory / "layers" / "work"
         upper.parent.mkdir()
-        hide = (f"mount -t tmpfs tmpfs {upper.parent} && mkdir {upper} {work} && mknod {upper / library.name} c 0 0 && "
-                f"mount -t overlay overlay -o lowerdir={library.parent},upperdir={upper},workdir={work} {library.parent}")
-        if subprocess.run(["nsenter", "--mount", "--target", str(node.pid), "sh", "-c", hide], check=False).returncode != 0:
+        hide = (
+            f"mount -t tmpfs tmpfs {upper.parent} && mkdir {upper} {work} && mknod {upper / library.name} c 0 0 && "
+            f"mount -t overlay overlay -o lowerdir={library.parent},upperdir={upper},workdir={work} {library.parent}"
+        )
+        if (
+            subprocess.run(
+                ["nsenter", "--mount", "--target", str(node.pid), "sh", "-c", hide], check=False
+            ).returncode
+            != 0
+        ):
             self.skipTest("overlay mounts are not available")
         self.assertEqual(self.reports("every_node"), ["b:42"])
         self.assertEqual(self.downloads("b"), [f"shipped, libanswer.so, {library.name}"])
@@ -134,7 +156,9 @@ class Programs(ClusterCase):
         self.on_driver_host("troupe", "model", "push", "oracle", "shipped")
         self.on_driver_host("troupe", "serve", "deploy", "oracle", "--port", "8000", "--node", "b")
         request = json.dumps({"inputs": [{"name": "x", "shape": [1, 1], "datatype": "FP32", "data": [1]}]})
-        reply = self.call(*self.on("b", sys.executable, "-c", POST, "http://127.0.0.1:8000/v2/models/oracle/infer", request))
+        reply = self.call(
+            *self.on("b", sys.executable, "-c", POST, "http://127.0.0.1:8000/v2/models/oracle/infer", request)
+        )
         self.assertEqual(json.loads(reply)["outputs"][0]["data"], [43])
 
 

@@ -18,7 +18,10 @@ EXIT_TIMEOUT_SECONDS = 60
 
 def with_defaults(options, defaults):
     """Adds the default of each option that is not given."""
-    return [*(argument for default in defaults.items() if default[0] not in options for argument in default), *options]
+    return [
+        *(argument for default in defaults.items() if default[0] not in options for argument in default),
+        *options,
+    ]
 
 
 class Cluster:
@@ -49,7 +52,9 @@ class Cluster:
     def create_directory(self):
         self.directory = self.work = Path(tempfile.mkdtemp()).resolve()
         self.addCleanup(shutil.rmtree, self.directory, ignore_errors=True)
-        self.env = {name: value for name, value in os.environ.items() if not name.startswith(("TROUPE_", "CUDA_"))}
+        self.env = {
+            name: value for name, value in os.environ.items() if not name.startswith(("TROUPE_", "CUDA_"))
+        }
         self.env["TROUPE_HOME"] = str(self.directory / "home")
         head_homes.add(self.directory / "home")
         self.addCleanup(head_homes.discard, self.directory / "home")
@@ -58,7 +63,13 @@ class Cluster:
         """Starts a command in the background. The process's `output()` returns what it has written to both streams."""
         descriptor, log = tempfile.mkstemp(dir=self.directory)
         with open(descriptor, "wb") as output:
-            defaults = {"stdout": output, "stderr": output, "cwd": self.work, "env": self.env, **self.process_defaults}
+            defaults = {
+                "stdout": output,
+                "stderr": output,
+                "cwd": self.work,
+                "env": self.env,
+                **self.process_defaults,
+            }
             process = subprocess.Popen(as_arguments(command), **subprocess_options(defaults | settings))
         process.output = lambda: Path(log).read_text(errors="replace")
         self.addCleanup(self.stop_process, process)
@@ -81,7 +92,9 @@ class Cluster:
             wait_for_exit(process, self.timeout)
         except subprocess.TimeoutExpired as timeout:
             raise AssertionError(f"{timeout}; its output is:\n{process.output()[-8000:]}") from None
-        assert process.returncode == status, f"{process.args} exited with {process.returncode}:\n{process.output()[-8000:]}"
+        assert process.returncode == status, (
+            f"{process.args} exited with {process.returncode}:\n{process.output()[-8000:]}"
+        )
         return process.output()
 
     def call(self, *command, status=0, **settings):
@@ -97,7 +110,9 @@ class Cluster:
 
     def start_head(self, *options, prefix=(), **settings):
         """Returns the process, which also becomes `head`, when it listens on its `address`. `prefix` precedes the command."""
-        self.head = self.start(*prefix, "troupe", "head", *with_defaults(options, self.head_defaults), **settings)
+        self.head = self.start(
+            *prefix, "troupe", "head", *with_defaults(options, self.head_defaults), **settings
+        )
         self.head.address = wait_for_output(self.head, r"head: listening on (\S+)\n", self.timeout)[1]
         return self.head
 

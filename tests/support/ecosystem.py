@@ -50,7 +50,15 @@ def needs_model(name):
 
 def start_s3_server(case):
     """Returns the variables that reach it, and the port behind its proxy. Its packages stay out of this process."""
-    server = case.enterContext(subprocess.Popen([sys.executable, "-B", "-c", S3_SERVER], cwd=TOP / "tests", stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
+    server = case.enterContext(
+        subprocess.Popen(
+            [sys.executable, "-B", "-c", S3_SERVER],
+            cwd=TOP / "tests",
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+        )
+    )
     return json.loads(server.stdout.readline())
 
 
@@ -97,4 +105,6 @@ class EcosystemCase(ClusterCase):
 
     def assert_same_json(self, actual, expected):
         """Unlike `assertEqual`, this tells 1, 1.0 and True apart."""
-        self.assertEqual(json.dumps(actual, sort_keys=True, indent=1), json.dumps(expected, sort_keys=True, indent=1))
+        self.assertEqual(
+            json.dumps(actual, sort_keys=True, indent=1), json.dumps(expected, sort_keys=True, indent=1)
+        )

@@ -31,7 +31,9 @@ def wait_for_polls(client):
 
     def is_connected():
         with contextlib.suppress(OSError):
-            return any(os.readlink(link).startswith("socket:") for link in Path(f"/proc/{client.pid}/fd").iterdir())
+            return any(
+                os.readlink(link).startswith("socket:") for link in Path(f"/proc/{client.pid}/fd").iterdir()
+            )
 
     wait_until(lambda: client.poll() is not None or is_connected(), "the client to connect")
     first = times_blocked()
@@ -46,8 +48,16 @@ class JobCluster(Cluster):
     def __init__(self, *head_options):
         super().__init__()
         self.head_options = head_options
-        self.env = {name: value for name, value in os.environ.items() if name.endswith(("PATH", "TMPDIR", *SANITIZER_VARIABLES))}
-        self.env |= {"HOME": str(self.directory), "TROUPE_HOME": str(self.directory / "home"), "TEST_CLUSTER": str(self.directory)}
+        self.env = {
+            name: value
+            for name, value in os.environ.items()
+            if name.endswith(("PATH", "TMPDIR", *SANITIZER_VARIABLES))
+        }
+        self.env |= {
+            "HOME": str(self.directory),
+            "TROUPE_HOME": str(self.directory / "home"),
+            "TEST_CLUSTER": str(self.directory),
+        }
         self.head = None
         self.nodes = {}
         self.processes = []
@@ -80,7 +90,9 @@ class JobCluster(Cluster):
 
         def joins():
             command = ("troupe", "node", "--name", name, "--object-memory", "16MiB", *arguments)
-            self.nodes[name] = self.start(*command, TEST_NODE=str(self.directory / name), **{"cwd": self.directory, **options})
+            self.nodes[name] = self.start(
+                *command, TEST_NODE=str(self.directory / name), **{"cwd": self.directory, **options}
+            )
             if prints(self.nodes[name], "node: joined"):
                 return True
             assert self.nodes[name].returncode != 2, self.nodes[name].output()
@@ -96,7 +108,9 @@ class JobCluster(Cluster):
 
     def processes_of(self, name):
         """Returns the node agent, its supervisors and their commands."""
-        return sorted({*with_descendants(self.nodes[name].pid), *processes_with("TEST_NODE", self.directory / name)})
+        return sorted(
+            {*with_descendants(self.nodes[name].pid), *processes_with("TEST_NODE", self.directory / name)}
+        )
 
     def crash_node(self, name):
         """All processes are stopped first, so that none can report the death of another."""
@@ -106,7 +120,15 @@ class JobCluster(Cluster):
 
     def run(self, *arguments, status=0, stdin=b"", **variables):
         """Runs `troupe` and returns its result with bytes. With `status=None`, any exit status is accepted."""
-        return troupe(*arguments, status=status, input=stdin, text=False, env=self.env | variables, cwd=self.work, timeout=TIMEOUT_SECONDS)
+        return troupe(
+            *arguments,
+            status=status,
+            input=stdin,
+            text=False,
+            env=self.env | variables,
+            cwd=self.work,
+            timeout=TIMEOUT_SECONDS,
+        )
 
     def text(self, *arguments, **options):
         return self.run(*arguments, **options).output.decode(errors="replace")
@@ -133,7 +155,9 @@ class JobCluster(Cluster):
         return self.run("job", "logs", number, *options).stdout
 
     def wait_for_job(self, number, condition):
-        return wait_until(lambda: condition(job := self.job(number)) and job, lambda: f"a change of {self.job(number)}")
+        return wait_until(
+            lambda: condition(job := self.job(number)) and job, lambda: f"a change of {self.job(number)}"
+        )
 
     def wait_for_state(self, number, state):
         job = self.wait_for_job(number, lambda job: job["state"] in (state, *FINAL_STATES))
@@ -146,7 +170,10 @@ class JobCluster(Cluster):
         return path.read_text().split("\n")[:-1] if path.exists() else []
 
     def wait_for_lines(self, name, count=1):
-        wait_until(lambda: len(self.lines(name)) >= count, lambda: f"{count} lines in {name}; the jobs are {self.jobs()}")
+        wait_until(
+            lambda: len(self.lines(name)) >= count,
+            lambda: f"{count} lines in {name}; the jobs are {self.jobs()}",
+        )
         return self.lines(name)
 
     def wait_for_pid(self):
@@ -168,7 +195,9 @@ class JobCluster(Cluster):
             cookie = response.headers["Set-Cookie"].split(";")[0]
         token = (self.directory / "home" / "token").read_text().strip()
         headers = {"Authorization": f"Bearer {token}"} if path == "/metrics" else {"Cookie": cookie}
-        with direct.open(urllib.request.Request(link.split("/open")[0] + path, headers=headers), timeout=TIMEOUT_SECONDS) as response:
+        with direct.open(
+            urllib.request.Request(link.split("/open")[0] + path, headers=headers), timeout=TIMEOUT_SECONDS
+        ) as response:
             return response.read().decode()
 
 

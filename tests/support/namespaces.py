@@ -32,4 +32,8 @@ def is_in_namespace(kind):
 def enter_namespace(kind, setup="true"):
     """Runs this script again in a new namespace, if that is permitted."""
     if os.geteuid() == 0 and not is_in_namespace(kind) and can_create_namespace(kind):
-        os.execvpe("unshare", [*in_namespace(kind, setup), *python_command(*sys.argv)], os.environ | {"TEST_NAMESPACE": kind})
+        os.execvpe(
+            "unshare",
+            [*in_namespace(kind, setup), *python_command(*sys.argv)],
+            os.environ | {"TEST_NAMESPACE": kind},
+        )

@@ -20,7 +20,16 @@ def install(name, arguments):
     if not directory.exists():
         directory.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=directory.parent) as staging:
-            pip = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--target", staging + "/all"]
+            pip = [
+                sys.executable,
+                "-m",
+                "pip",
+                "install",
+                "--quiet",
+                "--disable-pip-version-check",
+                "--target",
+                staging + "/all",
+            ]
             if subprocess.run([*pip, *arguments], check=False).returncode != 0:
                 skip_script(f"cannot install {' '.join(arguments)} from PyPI")
             with contextlib.suppress(OSError):  # Another test may have installed them in the meantime.
@@ -31,19 +40,27 @@ def install(name, arguments):
 def install_requirements(path):
     """Installs exactly the packages of a requirements file, and returns their directory, which this process does not import from."""
     lines = "".join(line for line in path.read_text().splitlines(keepends=True) if not line.startswith("#"))
-    return install(f"requirements-{hashlib.sha256(lines.encode()).hexdigest()[:16]}", ["--no-deps", "--no-compile", "--requirement", str(path)])
+    return install(
+        f"requirements-{hashlib.sha256(lines.encode()).hexdigest()[:16]}",
+        ["--no-deps", "--no-compile", "--requirement", str(path)],
+    )
 
 
 def require_packages(*packages, dependencies=True):
     """Installs the packages, makes them importable, and returns their directory."""
-    directory = install("_".join(packages).replace("[", "-").replace("]", ""), [*([] if dependencies else ["--no-deps"]), *packages])
+    directory = install(
+        "_".join(packages).replace("[", "-").replace("]", ""),
+        [*([] if dependencies else ["--no-deps"]), *packages],
+    )
     sys.path.insert(0, directory)
     return directory
 
 
 def require_programs(name):
     """Installs a set of tools/lib/conda_programs, and returns the directory of its programs."""
-    done = subprocess.run([TOP / "tools/lib/conda_programs", name], stdout=subprocess.PIPE, text=True, check=False)
+    done = subprocess.run(
+        [TOP / "tools/lib/conda_programs", name], stdout=subprocess.PIPE, text=True, check=False
+    )
     if done.returncode != 0:
         skip_script(f"cannot install the {name} programs from conda-forge")
     return Path(done.stdout.strip())

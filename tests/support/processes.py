@@ -34,7 +34,9 @@ def run(*command, status=0, **settings):
     options = subprocess_options({"text": True, "timeout": COMMAND_TIMEOUT_SECONDS, **settings})
     result = subprocess.run(as_arguments(command), capture_output=True, check=False, **options)
     result.output = result.stdout + result.stderr
-    assert status in (None, result.returncode), f"{result.args} exited with {result.returncode}:\n{result.stdout[-4000:]}\n{result.stderr[-4000:]}"
+    assert status in (None, result.returncode), (
+        f"{result.args} exited with {result.returncode}:\n{result.stdout[-4000:]}\n{result.stderr[-4000:]}"
+    )
     return result
 
 
@@ -46,7 +48,10 @@ def troupe(*arguments, **settings):
 def wait_for_exit(process, timeout):
     """Like `process.wait(timeout)`, which polls and so notices an exit up to 50 ms late."""
     if process.poll() is None:  # A Python that was built for an old glibc lacks pidfd_open.
-        with contextlib.suppress(OSError, AttributeError), open(os.pidfd_open(process.pid), "rb", buffering=0) as handle:
+        with (
+            contextlib.suppress(OSError, AttributeError),
+            open(os.pidfd_open(process.pid), "rb", buffering=0) as handle,
+        ):
             exits = select.poll()
             exits.register(handle, select.POLLIN)
             if not exits.poll(1000 * timeout):
@@ -56,14 +61,20 @@ def wait_for_exit(process, timeout):
 
 def prints(process, pattern, timeout=TIMEOUT_SECONDS):
     """Waits until the output of a process from `Cluster.start` matches. Returns None if the process exits without a match."""
-    wait_until(lambda: process.poll() is not None or re.search(pattern, process.output()), lambda: f'"{pattern}" in:\n{process.output()}', timeout)
+    wait_until(
+        lambda: process.poll() is not None or re.search(pattern, process.output()),
+        lambda: f'"{pattern}" in:\n{process.output()}',
+        timeout,
+    )
     return re.search(pattern, process.output())
 
 
 def wait_for_output(process, pattern, timeout=TIMEOUT_SECONDS):
     """Like `prints`, but fails the test if the process exits without a match."""
     match = prints(process, pattern, timeout)
-    assert match, f'{process.args} exited with {process.returncode} without printing "{pattern}":\n{process.output()}'
+    assert match, (
+        f'{process.args} exited with {process.returncode} without printing "{pattern}":\n{process.output()}'
+    )
     return match
 
 

@@ -46,20 +46,34 @@ class CredentialServer:
         if (method, path) == ("POST", "/"):
             return self.assume_role(dict(urllib.parse.parse_qsl(body)))
         if (method, path) == ("GET", "/container"):
-            return 200, {}, json.dumps(self.issue("container", headers.get("authorization", ""), "Token")).encode()
+            return (
+                200,
+                {},
+                json.dumps(self.issue("container", headers.get("authorization", ""), "Token")).encode(),
+            )
         return self.metadata(method, path, headers)
 
     def assume_role(self, form: dict[str, str]) -> Response:
-        if form.get("Action") != "AssumeRoleWithWebIdentity" or not {"Version", "RoleArn", "RoleSessionName"} <= form.keys():
+        if (
+            form.get("Action") != "AssumeRoleWithWebIdentity"
+            or not {"Version", "RoleArn", "RoleSessionName"} <= form.keys()
+        ):
             return error(400, "ValidationError")
         fields = self.issue("sts", form["WebIdentityToken"], "SessionToken")
         text = "".join(f"<{name}>{value}</{name}>" for name, value in fields.items())
-        for element in ("Credentials", "AssumeRoleWithWebIdentityResult", "AssumeRoleWithWebIdentityResponse"):
+        for element in (
+            "Credentials",
+            "AssumeRoleWithWebIdentityResult",
+            "AssumeRoleWithWebIdentityResponse",
+        ):
             text = f"<{element}>{text}</{element}>"
         return 200, {}, text.encode()
 
     def metadata(self, method: str, path: str, headers: dict[str, str]) -> Response:
-        if (method, path) == ("PUT", "/latest/api/token") and "x-aws-ec2-metadata-token-ttl-seconds" in headers:
+        if (method, path) == (
+            "PUT",
+            "/latest/api/token",
+        ) and "x-aws-ec2-metadata-token-ttl-seconds" in headers:
             return 200, {}, METADATA_TOKEN.encode()
         if headers.get("x-aws-ec2-metadata-token") != METADATA_TOKEN:
             return 401, {}, b""
@@ -72,7 +86,12 @@ class CredentialServer:
     def issue(self, source: str, proof: str, token_field: str) -> dict[str, str]:
         self.proofs.append(proof)
         key = f"{source}{len(self.proofs)}"
-        return {"AccessKeyId": key, "SecretAccessKey": SECRET, token_field: f"token-of-{key}", "Expiration": "2100-01-01T00:00:00Z"}
+        return {
+            "AccessKeyId": key,
+            "SecretAccessKey": SECRET,
+            token_field: f"token-of-{key}",
+            "Expiration": "2100-01-01T00:00:00Z",
+        }
 
     def close(self) -> None:
         self.server.shutdown()

@@ -38,7 +38,9 @@ def error(status: int, code: str, message: str = "") -> Response:
 def isolated_environment(home: Path) -> dict[str, str]:
     """Returns this process's environment without the user's AWS settings and proxies."""
     kept = {name: value for name, value in os.environ.items() if not name.startswith(("AWS_", "TROUPE_S3_"))}
-    return {name: value for name, value in kept.items() if not name.lower().endswith("_proxy")} | {"HOME": str(home)}
+    return {name: value for name, value in kept.items() if not name.lower().endswith("_proxy")} | {
+        "HOME": str(home)
+    }
 
 
 def keyed(key: bytes, text: str) -> bytes:
@@ -51,11 +53,17 @@ def signature_of(method: str, target: str, headers: dict[str, str], signed: str,
         (urllib.parse.quote(name, safe=PLAIN), urllib.parse.quote(value, safe=PLAIN))
         for name, value in urllib.parse.parse_qsl(query, keep_blank_values=True)
     )
-    canonical = [method, urllib.parse.quote(urllib.parse.unquote(path), safe="/" + PLAIN), "&".join("=".join(one) for one in fields)]
+    canonical = [
+        method,
+        urllib.parse.quote(urllib.parse.unquote(path), safe="/" + PLAIN),
+        "&".join("=".join(one) for one in fields),
+    ]
     canonical += [f"{name}:{' '.join(headers[name].split())}" for name in signed.split(";")]
     canonical += ["", signed, headers["x-amz-content-sha256"]]
     day, scope = date[:8], f"{date[:8]}/{REGION}/s3/aws4_request"
-    text = "\n".join(["AWS4-HMAC-SHA256", date, scope, hashlib.sha256("\n".join(canonical).encode()).hexdigest()])
+    text = "\n".join(
+        ["AWS4-HMAC-SHA256", date, scope, hashlib.sha256("\n".join(canonical).encode()).hexdigest()]
+    )
     key = b"AWS4" + SECRET.encode()
     for part in (day, REGION, "s3", "aws4_request"):
         key = keyed(key, part)
@@ -108,12 +116,18 @@ class Store:
                     return
                 if wrong := signature_error(self.command, self.path, headers, body):
                     store.refused.append(f"{self.command} {self.path}: {wrong}")
-                    self.respond(HTTPStatus.FORBIDDEN, {}, f"<Error><Message>{wrong}</Message></Error>".encode())
+                    self.respond(
+                        HTTPStatus.FORBIDDEN, {}, f"<Error><Message>{wrong}</Message></Error>".encode()
+                    )
                     return
                 bucket, is_virtual, _ = headers["host"].partition(".localhost")
                 target = f"/{bucket}{self.path}" if is_virtual else self.path
                 status, fields, text = store.send(self.command, target, body, headers | {"host": "127.0.0.1"})
-                if store.loses_responses and status == HTTPStatus.OK and {"if-match", "if-none-match"} & headers.keys():
+                if (
+                    store.loses_responses
+                    and status == HTTPStatus.OK
+                    and {"if-match", "if-none-match"} & headers.keys()
+                ):
                     status = HTTPStatus.GATEWAY_TIMEOUT
                 self.respond(status, fields, text)
 
@@ -122,7 +136,10 @@ class Store:
                 for name, value in headers.items():
                     if name.lower() in ("etag", "last-modified", "x-amz-bucket-region"):
                         self.send_header(name, value)
-                self.send_header("Content-Length", headers.get("content-length", "0") if self.command == "HEAD" else str(len(body)))
+                self.send_header(
+                    "Content-Length",
+                    headers.get("content-length", "0") if self.command == "HEAD" else str(len(body)),
+                )
                 self.end_headers()
                 if self.command != "HEAD":
                     self.wfile.write(body)
@@ -133,7 +150,9 @@ class Store:
         threading.Thread(target=self.proxy.serve_forever, args=(0.02,), daemon=True).start()
         self.send("PUT", "/runs", b"", {})
 
-    def send(self, method: str, target: str, body: bytes, headers: dict[str, str]) -> tuple[int, dict[str, str], bytes]:
+    def send(
+        self, method: str, target: str, body: bytes, headers: dict[str, str]
+    ) -> tuple[int, dict[str, str], bytes]:
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30)
         connection.request(method, target, body, headers)
         response = connection.getresponse()

@@ -75,7 +75,11 @@ def deploy_error(config):
 
 
 def status_of(name):
-    return next(found for found in map(json.loads, troupe("serve", "status", "--json").stdout.splitlines()) if found["name"] == name)
+    return next(
+        found
+        for found in map(json.loads, troupe("serve", "status", "--json").stdout.splitlines())
+        if found["name"] == name
+    )
 
 
 def address_of(name):

@@ -30,8 +30,19 @@ class Site:
 
     def shell(self, command, status=0, timeout=TIMEOUT_SECONDS):
         """With `status=None`, any exit status is accepted."""
-        done = subprocess.run(["bash", "-c", command], cwd=self.work, env=self.env, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=timeout, check=False)
-        assert status in (None, done.returncode), f"`{command}` exited with status {done.returncode}:\n{done.stdout}{done.stderr}"
+        done = subprocess.run(
+            ["bash", "-c", command],
+            cwd=self.work,
+            env=self.env,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=timeout,
+            check=False,
+        )
+        assert status in (None, done.returncode), (
+            f"`{command}` exited with status {done.returncode}:\n{done.stdout}{done.stderr}"
+        )
         return done
 
     def submit(self, arguments):
@@ -39,9 +50,15 @@ class Site:
 
     def wait_for_state(self, job, state, timeout=TIMEOUT_SECONDS):
         def states():
-            return {line.split()[0] for line in self.shell(f"sacct -nXP -o state -j {job}").stdout.splitlines()}
+            return {
+                line.split()[0] for line in self.shell(f"sacct -nXP -o state -j {job}").stdout.splitlines()
+            }
 
-        wait_until(lambda: states() == {state}, lambda: f"job {job} to be {state} instead of {states()}", timeout=timeout)
+        wait_until(
+            lambda: states() == {state},
+            lambda: f"job {job} to be {state} instead of {states()}",
+            timeout=timeout,
+        )
 
 
 @contextlib.contextmanager
@@ -50,12 +67,23 @@ def real_slurm():
         directory = Path(name).resolve()
         directory.chmod(0o755)  # munged requires that all users can reach its socket.
         try:
-            subprocess.run([SLURM_SCRIPT, "start", directory, str(free_ports(6)[0]), "accounting"], check=True)
+            subprocess.run(
+                [SLURM_SCRIPT, "start", directory, str(free_ports(6)[0]), "accounting"], check=True
+            )
             # Snakemake removes SLURM_CONF, without which srun would search the network for a controller.
             (directory / "bin").mkdir()
-            (directory / "bin" / "srun").write_text(f'#!/bin/sh\nSLURM_CONF={directory}/slurm.conf exec {shutil.which("srun")} "$@"\n')
+            (directory / "bin" / "srun").write_text(
+                f'#!/bin/sh\nSLURM_CONF={directory}/slurm.conf exec {shutil.which("srun")} "$@"\n'
+            )
             (directory / "bin" / "srun").chmod(0o755)
-            yield Site(directory, {"PATH": f"{directory}/bin:{os.environ['PATH']}", "HOME": str(directory), "SLURM_CONF": str(directory / "slurm.conf")})
+            yield Site(
+                directory,
+                {
+                    "PATH": f"{directory}/bin:{os.environ['PATH']}",
+                    "HOME": str(directory),
+                    "SLURM_CONF": str(directory / "slurm.conf"),
+                },
+            )
         finally:
             subprocess.run([SLURM_SCRIPT, "stop", directory], check=False)
 
@@ -70,6 +98,10 @@ def troupe_as_slurm():
         cluster.run("job", "stop", cluster.submit("--hold", "--array", "1-1100", "--name", "earlier", "true"))
         links = cluster.directory / "bin"
         cluster.run("slurm", "install", links)
-        site = Site(cluster.directory, cluster.env | {"PATH": f"{links}:{cluster.env['PATH']}", "TROUPE_SLURM": "1", "TROUPE_QUEUE": "main"})
+        site = Site(
+            cluster.directory,
+            cluster.env
+            | {"PATH": f"{links}:{cluster.env['PATH']}", "TROUPE_SLURM": "1", "TROUPE_QUEUE": "main"},
+        )
         site.cluster = cluster
         yield site

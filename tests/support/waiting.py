@@ -58,6 +58,8 @@ def wait_until(condition, describe="", timeout=TIMEOUT_SECONDS):
             cause = error
         now = time.monotonic()
         if now > deadline:
-            raise AssertionError(f"timed out after {timeout} s: {describe() if callable(describe) else describe}") from cause
+            raise AssertionError(
+                f"timed out after {timeout} s: {describe() if callable(describe) else describe}"
+            ) from cause
         longest = LONGEST_CHEAP_PAUSE_SECONDS if now - started < CHEAP_SECONDS else LONGEST_PAUSE_SECONDS
         wait_for_event(sizes, min(max((now - last_event) / 3, SHORTEST_PAUSE_SECONDS), longest))

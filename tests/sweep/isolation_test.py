@@ -35,15 +35,27 @@ SAVES = {
 # Each pair saves a value, and reads it back after the other trial has saved its own.
 ROUND_TRIPS = {
     "linked directory": ('Path("alias/a").write_text(value)', 'Path("alias/a").resolve().read_text()'),
-    "link to a file": ('Path("b").write_text(value); value == "2" or os.symlink("b", "best")', 'Path("best" if value == "1" else "b").read_text()'),
-    "own link": ('Path("c" + value).write_text(value); os.system(f"ln -sfn c{value} last")', 'Path("last").read_text()'),
+    "link to a file": (
+        'Path("b").write_text(value); value == "2" or os.symlink("b", "best")',
+        'Path("best" if value == "1" else "b").read_text()',
+    ),
+    "own link": (
+        'Path("c" + value).write_text(value); os.system(f"ln -sfn c{value} last")',
+        'Path("last").read_text()',
+    ),
     "own resolved link": ("pass", 'Path("last").resolve().read_text()'),
-    "long path": ('os.makedirs(deep, exist_ok=True); Path(deep, "d").write_text(value)', 'Path(deep, "d").read_text()'),
+    "long path": (
+        'os.makedirs(deep, exist_ok=True); Path(deep, "d").write_text(value)',
+        'Path(deep, "d").read_text()',
+    ),
     "program": ('build("-o", "kernel")', 'subprocess.run(["./kernel"]).returncode'),
     "spawned program": ("pass", 'os.waitpid(os.posix_spawn("./kernel", ["kernel"], {}), 0)[1] >> 8'),
     "library": ('build("-shared", "-fPIC", "-o", "kernel.so")', 'ctypes.CDLL("./kernel.so").main()'),
     "listing": ('os.makedirs(f"runs/step-{value}")', '"".join(name[-1] for name in os.listdir("runs"))'),
-    "removed name": ('os.makedirs("old/1", exist_ok=True); Path("old/1/e").write_text(value); value == "1" or shutil.rmtree("old/1")', '"".join(os.listdir("old")) or 2'),
+    "removed name": (
+        'os.makedirs("old/1", exist_ok=True); Path("old/1/e").write_text(value); value == "1" or shutil.rmtree("old/1")',
+        '"".join(os.listdir("old")) or 2',
+    ),
 }
 SMALL_STACKS = """
 #include <pthread.h>
@@ -137,10 +149,23 @@ class Files(SweepCase):
         self.assertNotIn("warning", self.run_sweep())
         database = sqlite3.connect(self.directory / "rows.db")
         self.addCleanup(database.close)
-        self.assertEqual((database.execute("select count(*) from rows").fetchone(), (self.directory / "count").read_text()), ((120,), "120"))
+        self.assertEqual(
+            (
+                database.execute("select count(*) from rows").fetchone(),
+                (self.directory / "count").read_text(),
+            ),
+            ((120,), "120"),
+        )
 
     def test_opening_a_file_is_neither_reading_nor_writing_it(self):
-        for number, (use, status) in enumerate({'open("f", "r+").read()': 0, 'open("f", "a+").write("1")': 0, 'f = open("f", "a+"); f.write("1"); f.seek(0); f.read()': 1, 'f = open("f", "r+"); f.read(); f.write("1")': 1}.items()):
+        for number, (use, status) in enumerate(
+            {
+                'open("f", "r+").read()': 0,
+                'open("f", "a+").write("1")': 0,
+                'f = open("f", "a+"); f.write("1"); f.seek(0); f.read()': 1,
+                'f = open("f", "r+"); f.read(); f.write("1")': 1,
+            }.items()
+        ):
             with self.subTest(use):
                 (self.directory / "f").write_text("1")
                 self.write(f'{use}\nprint("loss: 1")', {"x": [1, 2]}, {"concurrency": 1})
@@ -172,7 +197,9 @@ class Files(SweepCase):
         other = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm")))
         self.write(RELOAD.format(save=SAVES["model.pkl"], path="model.pkl"), {"x": [1, 2]})
         self.run_sweep(out=str(other / "out"))
-        self.assertEqual([(other / f"out/trials/000{trial}/files/model.pkl").read_bytes()[-2] for trial in (1, 2)], [1, 2])
+        self.assertEqual(
+            [(other / f"out/trials/000{trial}/files/model.pkl").read_bytes()[-2] for trial in (1, 2)], [1, 2]
+        )
         self.assertEqual(list(self.directory.glob(".troupe-written*")), [])
         for marker in self.directory.glob("saved*"):
             marker.unlink()
@@ -180,7 +207,12 @@ class Files(SweepCase):
         self.assertIn(f"trial 1 read {other}/model, which trial 2 had written", self.run_sweep(status=1))
 
     def test_threads_and_signal_handlers_with_small_stacks(self):
-        subprocess.run(["cc", "-pthread", "-x", "c", "-", "-o", self.directory / "fit"], input=SMALL_STACKS, text=True, check=True)
+        subprocess.run(
+            ["cc", "-pthread", "-x", "c", "-", "-o", self.directory / "fit"],
+            input=SMALL_STACKS,
+            text=True,
+            check=True,
+        )
         self.write("", {"x": [1]}, program="fit")
         self.run_sweep()
         self.assertEqual(self.column("state"), ["complete"])
@@ -188,18 +220,27 @@ class Files(SweepCase):
     def test_no_winner_is_named_after_a_trial_has_read_the_file_of_another(self):
         self.write(CACHE, {"x": [1, 2]}, {"concurrency": 1})
         output = self.run_sweep(status=1)
-        self.assertIn("no trial is named the best, because trial 2 read data/rows, which trial 1 had written", output)
+        self.assertIn(
+            "no trial is named the best, because trial 2 read data/rows, which trial 1 had written", output
+        )
         self.assertNotIn("best loss", output)
         self.assertIn("troupe.shared", self.sweep("best", "out", status=1))
         self.assertIsNone(json.loads(self.sweep("status", "out", "--json"))["best"])
         self.sweep("report", "out")
-        for text in (self.sweep("status", "out"), (self.directory / "out/report.html").read_text(), self.run_sweep("--warm-start", "out", out="next", status=1)):
+        for text in (
+            self.sweep("status", "out"),
+            (self.directory / "out/report.html").read_text(),
+            self.run_sweep("--warm-start", "out", out="next", status=1),
+        ):
             self.assertIn("trial 2 read data/rows", text)
         best = json.loads(self.sweep("best", "out", "--json", "--allow-shared"))
         self.assertEqual((best["value"], best["directory"]), (2, str(self.directory / "out/trials/0001")))
 
     def test_declared_files_locks_and_logs_may_be_shared(self):
-        script = CACHE + '    open("log", "a").write(str(os.fstat(os.open("data.lock", os.O_RDWR | os.O_CREAT | os.O_TRUNC)).st_ino) + " ")'
+        script = (
+            CACHE
+            + '    open("log", "a").write(str(os.fstat(os.open("data.lock", os.O_RDWR | os.O_CREAT | os.O_TRUNC)).st_ino) + " ")'
+        )
         self.write(script, {"x": [1, 2]}, {"concurrency": 1, "shared": ["./data/"]})
         self.assertNotIn("warning", self.run_sweep())
         first, second = (self.directory / "log").read_text().split()
@@ -218,13 +259,25 @@ class Files(SweepCase):
 
     def test_settings_that_trials_write_are_not_code(self):
         (self.directory / "used.yaml").write_text("left by a run alone")
-        self.write('Path("used.yaml").write_text(str(given))\nprint("loss:", len(open("used.yaml").read()))', {"x": [1, 2, 3]}, {"concurrency": 1})
+        self.write(
+            'Path("used.yaml").write_text(str(given))\nprint("loss:", len(open("used.yaml").read()))',
+            {"x": [1, 2, 3]},
+            {"concurrency": 1},
+        )
         self.assertNotIn("changed", self.run_sweep())
         self.assertEqual([path.name for path in (self.directory / "out/code").glob("*/*")], ["train.py"])
 
     def test_a_static_program_is_reported(self):
         source = '#include <stdio.h>\nint main(void) { puts("loss: 1"); }'
-        if subprocess.run(["cc", "-static", "-x", "c", "-", "-o", self.directory / "fit"], input=source, text=True, check=False).returncode != 0:
+        if (
+            subprocess.run(
+                ["cc", "-static", "-x", "c", "-", "-o", self.directory / "fit"],
+                input=source,
+                text=True,
+                check=False,
+            ).returncode
+            != 0
+        ):
             self.skipTest("the compiler cannot link statically")
         self.write("", {"x": [1]}, program="fit")
         self.assertIn("the program fit cannot be observed", self.run_sweep())
@@ -245,10 +298,30 @@ class Arguments(SweepCase):
             assert json.dumps(vars(parser.parse_args()), sort_keys=True) == json.dumps(given, sort_keys=True), parser.parse_args()
             print("loss: 1")
         """
-        values = {"flag": True, "off": False, "both": False, "typed": False, "depth": None, "name": None, "code": "007", "shuffle": True, "cache": False}
-        values |= {"sizes": [0.5, -1e-05], "tags": ["a b", "1"], "shape": [1, 2], "shift": -1e-05, "literal": [True, None]}
+        values = {
+            "flag": True,
+            "off": False,
+            "both": False,
+            "typed": False,
+            "depth": None,
+            "name": None,
+            "code": "007",
+            "shuffle": True,
+            "cache": False,
+        }
+        values |= {
+            "sizes": [0.5, -1e-05],
+            "tags": ["a b", "1"],
+            "shape": [1, 2],
+            "shift": -1e-05,
+            "literal": [True, None],
+        }
         for macro in ("args", "args_no_equals"):
-            self.write(script, {name: {"value": value} for name, value in values.items()}, command=["python3", "${program}", f"${{{macro}}}"])
+            self.write(
+                script,
+                {name: {"value": value} for name, value in values.items()},
+                command=["python3", "${program}", f"${{{macro}}}"],
+            )
             self.run_sweep(out=macro)
             self.assertEqual(self.column("state", macro), ["complete"])
 

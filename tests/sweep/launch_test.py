@@ -40,10 +40,14 @@ class Launch(SweepCase):
             def actors():
                 return json.loads(self.command("troupe", "list", "actors", "--json"))
 
-            controller = next(actor for actor in actors() if "Conductor" in actor["class"] and actor["phase"] == "alive")
+            controller = next(
+                actor for actor in actors() if "Conductor" in actor["class"] and actor["phase"] == "alive"
+            )
             os.kill(controller["pid"], signal.SIGSTOP)
             time.sleep(1.5)  # Each worker asks the controller twice a second.
-            workers = [actor for actor in actors() if actor["phase"] == "alive" and actor["resources"].get("cpu")]
+            workers = [
+                actor for actor in actors() if actor["phase"] == "alive" and actor["resources"].get("cpu")
+            ]
             os.kill(controller["pid"], signal.SIGCONT)
             (self.directory / "go").touch()
             sweep.communicate()
@@ -65,8 +69,24 @@ class Launch(SweepCase):
 
     def test_a_trial_on_three_nodes(self):
         self.write(RENDEZVOUS, {"crashes": [2, 0, -1]}, {"nodes": 3})
-        self.command("troupe", "run", "--local", "--nodes", "3", "--cpus", "1", "troupe", "sweep", "run", "sweep.json", "--out", "out")
-        self.assertEqual((self.column("state"), self.column("best")), (["failed", "failed", "complete"], [None, None, 30]))
+        self.command(
+            "troupe",
+            "run",
+            "--local",
+            "--nodes",
+            "3",
+            "--cpus",
+            "1",
+            "troupe",
+            "sweep",
+            "run",
+            "sweep.json",
+            "--out",
+            "out",
+        )
+        self.assertEqual(
+            (self.column("state"), self.column("best")), (["failed", "failed", "complete"], [None, None, 30])
+        )
         self.assertRegex(self.trials()[0]["note"], r"on node rank 2 .* status 1:\nout of memory")
 
     def test_sweeps_that_start_together_get_their_own_directories(self):
@@ -85,8 +105,14 @@ class Launch(SweepCase):
     def detach_and_hang_up(self):
         self.environment["EXPECTED_LOSS"] = "0.25"
         self.write('wait_for("go")\nprint("loss:", os.environ["EXPECTED_LOSS"])', {"x": [1, 2]})
-        arguments = ["sh", "-c", "troupe sweep run sweep.json --out out --detach >detach.log 2>&1; touch detached; sleep 1000"]
-        with subprocess.Popen(arguments, cwd=self.directory, env=self.environment, start_new_session=True) as terminal:
+        arguments = [
+            "sh",
+            "-c",
+            "troupe sweep run sweep.json --out out --detach >detach.log 2>&1; touch detached; sleep 1000",
+        ]
+        with subprocess.Popen(
+            arguments, cwd=self.directory, env=self.environment, start_new_session=True
+        ) as terminal:
             wait_until((self.directory / "detached").exists)
             os.killpg(terminal.pid, signal.SIGHUP)
         output = (self.directory / "detach.log").read_text()
@@ -109,7 +135,9 @@ class Launch(SweepCase):
         self.command("troupe", "job", "wait", job, status=143)
 
     def test_detach_without_a_cluster(self):
-        self.environment = {name: value for name, value in os.environ.items() if not name.startswith("TROUPE_")}
+        self.environment = {
+            name: value for name, value in os.environ.items() if not name.startswith("TROUPE_")
+        }
         self.environment["TROUPE_HOME"] = str(self.directory / "home")
         self.assertIn("no cluster is running", self.detach_and_hang_up())
         wait_until(lambda: "2 trials: 2 complete" in (self.directory / "out/log").read_text())

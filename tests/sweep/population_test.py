@@ -26,7 +26,10 @@ PBT = {"pbt": {"population_size": 4, "perturbation_interval": 2, "max_steps": 6}
 class Population(SweepCase):
     def outcome(self, out):
         keys = ("state", "parameters", "parent", "step", "value")
-        return [([trial.get(key) for key in keys], self.saved(trial["trial"], "checkpoint", out)) for trial in self.trials(out)]
+        return [
+            ([trial.get(key) for key in keys], self.saved(trial["trial"], "checkpoint", out))
+            for trial in self.trials(out)
+        ]
 
     def test_it_resumes_identically_after_kills(self):
         self.write(SCRIPT, {"x": {"min": 0.0, "max": 1.0}}, PBT, method="random")
@@ -40,7 +43,9 @@ class Population(SweepCase):
         self.assertEqual(self.saved(5, "checkpoint", "whole"), str(inherited))
 
         arguments = ["run", "sweep.json", "--out", "out"]
-        self.environment = {name: value for name, value in self.environment.items() if not name.startswith("TROUPE_")}
+        self.environment = {
+            name: value for name, value in self.environment.items() if not name.startswith("TROUPE_")
+        }
         self.environment["TROUPE_HOME"] = str(self.directory / "home")
         for epoch in (1, 3, 4):
             (self.directory / "armed").write_text(str(epoch))
@@ -55,11 +60,21 @@ class Population(SweepCase):
         self.assertEqual(self.outcome("out"), self.outcome("whole"))
 
     def test_it_warns_when_trials_save_nothing(self):
-        self.write('for epoch in range(until): print(f"epoch={epoch} loss={given[\'x\']}")', {"x": [1, 2, 3, 4]}, PBT, method="random")
+        self.write(
+            "for epoch in range(until): print(f\"epoch={epoch} loss={given['x']}\")",
+            {"x": [1, 2, 3, 4]},
+            PBT,
+            method="random",
+        )
         self.assertIn("save no checkpoint", self.run_sweep())
 
     def test_a_failed_copy_leaves_the_sweep_resumable(self):
-        self.write('if not Path("fixed").exists(): os.mkfifo(files / "pipe")\n' + textwrap.dedent(SCRIPT), {"x": [1, 2, 3, 4]}, PBT, method="random")
+        self.write(
+            'if not Path("fixed").exists(): os.mkfifo(files / "pipe")\n' + textwrap.dedent(SCRIPT),
+            {"x": [1, 2, 3, 4]},
+            PBT,
+            method="random",
+        )
         self.assertIn("cannot copy the checkpoint", self.run_sweep(status=1))
         (self.directory / "fixed").touch()
         for pipe in self.directory.glob("out/trials/*/files/pipe"):

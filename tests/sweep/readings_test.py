@@ -25,8 +25,12 @@ class Log:
         self.name = choose(["accuracy", "acc", "Acc@1", "score", "f1"])
         self.separator = choose(["=", ": ", " ", " = "])
         self.unit = choose(["", "%"])
-        self.heading = choose(["epoch {} ", "Epoch {}/9 - ", "epoch={} ", "2031-01-05 10:00:0{0} INFO Epoch [{0}/9], ", ""])
-        self.values = [self.generator.randrange(4000, 8000) / 100 + 0.001 for _ in range(self.generator.randint(1, 4))]
+        self.heading = choose(
+            ["epoch {} ", "Epoch {}/9 - ", "epoch={} ", "2031-01-05 10:00:0{0} INFO Epoch [{0}/9], ", ""]
+        )
+        self.values = [
+            self.generator.randrange(4000, 8000) / 100 + 0.001 for _ in range(self.generator.randint(1, 4))
+        ]
         self.values = [round(value, 3) for value in self.values]
 
     def decoy(self):
@@ -52,11 +56,22 @@ def plain(log):
 
 
 def plain_calls(log):
-    log.lines += ["import wandb", "wandb.init()", f"for value in {log.values}: wandb.log({{{log.name!r}: value}})"]
+    log.lines += [
+        "import wandb",
+        "wandb.init()",
+        f"for value in {log.values}: wandb.log({{{log.name!r}: value}})",
+    ]
 
 
 def batches(log):
-    line = log.generator.choice(["Epoch: [{epoch}][{batch:2}/50]\t", "epoch {epoch} batch {batch} ", "Train step {batch}: ", "[{batch}/50] "])
+    line = log.generator.choice(
+        [
+            "Epoch: [{epoch}][{batch:2}/50]\t",
+            "epoch {epoch} batch {batch} ",
+            "Train step {batch}: ",
+            "[{batch}/50] ",
+        ]
+    )
     summary = log.generator.choice([" * ", "validation set: ", "average "])
     for epoch, value in enumerate(log.values):
         for batch in (1, 2):
@@ -65,7 +80,9 @@ def batches(log):
 
 
 def two_in_a_line(log):
-    meant, other = log.generator.choice([("mean ", "std "), ("top-1 ", "top-5 "), ("val ", "train "), ("macro ", "micro "), ("", "ema ")])
+    meant, other = log.generator.choice(
+        [("mean ", "std "), ("top-1 ", "top-5 "), ("val ", "train "), ("macro ", "micro "), ("", "ema ")]
+    )
     is_first = log.generator.random() < 0.5
     for heading, value in log.epochs():
         fields = [log.field(value, meant), log.field(log.decoy(), other)]
@@ -73,8 +90,13 @@ def two_in_a_line(log):
 
 
 def two_kinds_of_lines(log):
-    form = log.generator.choice(["{label} {field}", "[{label}] {field}", "{field} ({label})", "{field} split={label}"])
-    labels = log.generator.choice([("val", "train"), ("test", "train")] + [("top-1", "top-5"), ("cifar10", "mnist")] * form.endswith("{field}"))
+    form = log.generator.choice(
+        ["{label} {field}", "[{label}] {field}", "{field} ({label})", "{field} split={label}"]
+    )
+    labels = log.generator.choice(
+        [("val", "train"), ("test", "train")]
+        + [("top-1", "top-5"), ("cifar10", "mnist")] * form.endswith("{field}")
+    )
     for heading, value in log.epochs():
         log.print(heading + form.format(label=labels[1], field=log.field(log.decoy())))
         log.print(heading + form.format(label=labels[0], field=log.field(value)))
@@ -85,7 +107,11 @@ def json_lines(log):
     for epoch, value in enumerate(log.values):
         for mode, number in (("train", log.decoy()), ("val", value)):
             line = json.dumps({"epoch": epoch, log.name: number, "mode": mode})
-            log.lines.append(f"print({line!r}, file=open(os.environ['TROUPE_RESULTS_PATH'], 'a'))" if to_file else f"print({line!r})")
+            log.lines.append(
+                f"print({line!r}, file=open(os.environ['TROUPE_RESULTS_PATH'], 'a'))"
+                if to_file
+                else f"print({line!r})"
+            )
 
 
 def printed_folds(log):
@@ -109,7 +135,9 @@ def runs_of_folds(log):
     clears = log.generator.random() < 0.5
     log.lines += ["import wandb", "sweep_run = wandb.init()"]
     if clears:
-        log.lines.append("for name in [name for name in os.environ if name.startswith('WANDB_')]: del os.environ[name]")
+        log.lines.append(
+            "for name in [name for name in os.environ if name.startswith('WANDB_')]: del os.environ[name]"
+        )
     log.lines.append(f"for value in {folds}: wandb.init(reinit='create_new').log({{{log.name!r}: value}})")
     log.lines.append(f"sweep_run.log({{{log.name!r}: {log.values[0]}}})")
 
@@ -117,20 +145,38 @@ def runs_of_folds(log):
 def two_calls(log):
     final = log.generator.choice(["wandb.log({{{!r}: {}}})", "wandb.summary[{!r}] = {}"])
     log.values = log.values[:1]
-    log.lines += ["import wandb", "wandb.init()", f"wandb.log({{{log.name!r}: {log.decoy()}}})", final.format(log.name, log.values[0])]
+    log.lines += [
+        "import wandb",
+        "wandb.init()",
+        f"wandb.log({{{log.name!r}: {log.decoy()}}})",
+        final.format(log.name, log.values[0]),
+    ]
 
 
 def one_call_for_two_phases(log):
-    call = log.generator.choice(["wandb.log({{{!r}: value, 'phase': phase}})", "wandb.log({{{!r}: value}}, step=1)"])
+    call = log.generator.choice(
+        ["wandb.log({{{!r}: value, 'phase': phase}})", "wandb.log({{{!r}: value}}, step=1)"]
+    )
     log.values = log.values[:1]
-    log.lines += ["import wandb", "wandb.init()", f"for phase, value in [('train', {log.decoy()}), ('val', {log.values[0]})]: {call.format(log.name)}"]
+    log.lines += [
+        "import wandb",
+        "wandb.init()",
+        f"for phase, value in [('train', {log.decoy()}), ('val', {log.values[0]})]: {call.format(log.name)}",
+    ]
 
 
 def sections(log):
     """Only the text above a value tells what it measures."""
-    labels = log.generator.choice([("Train", "Test"), ("In-sample", "Holdout"), ("== fitted data ==", "== unseen data =="), ("Lernmenge", "Prüfmenge")])
+    labels = log.generator.choice(
+        [
+            ("Train", "Test"),
+            ("In-sample", "Holdout"),
+            ("== fitted data ==", "== unseen data =="),
+            ("Lernmenge", "Prüfmenge"),
+        ]
+    )
     form = log.generator.choice(["headings", "json", "loop", "second only"])
-    log.values = log.values[:3 if form == "loop" else 1]
+    log.values = log.values[: 3 if form == "loop" else 1]
     for value in log.values:
         pairs = log.generator.sample([(labels[0], log.decoy()), (labels[1], value)], 2)
         if form == "json":
@@ -146,13 +192,25 @@ def plain_with_messages(log):
     log.print("loading the data")
     for heading, value in log.epochs():
         log.print(heading + log.field(value))
-        if value == max(log.values[:log.values.index(value) + 1]) and (heading or len(log.values) > 1 and log.values[-1] == max(log.values)):
+        if value == max(log.values[: log.values.index(value) + 1]) and (
+            heading or len(log.values) > 1 and log.values[-1] == max(log.values)
+        ):
             log.print("saved the best model")
 
 
 UNAMBIGUOUS = (plain, plain_with_messages, plain_calls)
-KINDS = (*UNAMBIGUOUS, batches, two_in_a_line, two_kinds_of_lines, json_lines, printed_folds, runs_of_folds, two_calls, one_call_for_two_phases,
-         sections)
+KINDS = (
+    *UNAMBIGUOUS,
+    batches,
+    two_in_a_line,
+    two_kinds_of_lines,
+    json_lines,
+    printed_folds,
+    runs_of_folds,
+    two_calls,
+    one_call_for_two_phases,
+    sections,
+)
 
 
 class Readings(SweepCase):
@@ -181,11 +239,17 @@ class Readings(SweepCase):
                 print("loss:", given["level"] * noise.gammavariate(given["level"] ** -4, given["level"] ** 4))
         """
         self.write(script, {"level": [0.9, 0.3]})
-        self.assertRegex(self.run_sweep(), r"warning: noise decides the best value of loss.*\n.* is the best value of trial")
+        self.assertRegex(
+            self.run_sweep(),
+            r"warning: noise decides the best value of loss.*\n.* is the best value of trial",
+        )
         self.assertNotIn("warning", self.run_sweep("--set", "troupe.rank_by={mean_of_last: 50}", out="mean"))
         for trial in self.trials("mean"):
             level, noise = trial["parameters"]["level"], random.Random(1)
-            self.assertAlmostEqual(trial["value"], sum([level * noise.gammavariate(level**-4, level**4) for _ in range(1234)][-50:]) / 50)
+            self.assertAlmostEqual(
+                trial["value"],
+                sum([level * noise.gammavariate(level**-4, level**4) for _ in range(1234)][-50:]) / 50,
+            )
         self.write("for step in range(200): print('loss:', 0.9 ** step + step / 1000)", {"level": [1]})
         self.assertNotIn("warning", self.run_sweep(out="smooth"))
 

@@ -1,6 +1,6 @@
 """The report.html of real sweeps, in Chromium:
 
-    tests/run --bin build/release/bin --cluster tests/sweep/report_page_test.py
+tests/run --bin build/release/bin --cluster tests/sweep/report_page_test.py
 """
 
 import json
@@ -56,13 +56,19 @@ class ReportPage(unittest.TestCase):
         self.out = str(self.directory / "out")
 
     def tearDown(self) -> None:
-        self.assertEqual([entry for entry in self.browser.get_log("browser") if entry["level"] == "SEVERE"], [])
+        self.assertEqual(
+            [entry for entry in self.browser.get_log("browser") if entry["level"] == "SEVERE"], []
+        )
 
     def open_report(self, script: str, **settings: Any) -> None:
         """Sweeps the shell script, whose arguments are name=value, and opens the sweep's report."""
         trial, file = self.directory / "trial.sh", self.directory / "sweep.yaml"
         trial.write_text(script)
-        defaults = {"command": ["/bin/sh", str(trial), "${args_no_hyphens}"], "method": "grid", "troupe": {"cpus": 0.25, "wandb": False}}
+        defaults = {
+            "command": ["/bin/sh", str(trial), "${args_no_hyphens}"],
+            "method": "grid",
+            "troupe": {"cpus": 0.25, "wandb": False},
+        }
         file.write_text(json.dumps(defaults | settings))
         troupe("sweep", "run", str(file), "--out", self.out, status=None)
         troupe("sweep", "report", self.out)
@@ -82,17 +88,29 @@ class ReportPage(unittest.TestCase):
 
     def test_stopped_trials_and_the_winner_have_their_own_colors(self) -> None:
         settings = {"cpus": 0.25, "concurrency": 1, "stopping": {"type": "asha", "max": 2}}
-        self.open_report('echo "loss=${1#x=}"; echo "loss=${1#x=}"', metric={"name": "loss"}, parameters={"x": [2, 1, 3]}, troupe=settings)
+        self.open_report(
+            'echo "loss=${1#x=}"; echo "loss=${1#x=}"',
+            metric={"name": "loss"},
+            parameters={"x": [2, 1, 3]},
+            troupe=settings,
+        )
         shapes = self.browser.execute_script("""return Chart.getChart(document.querySelector("#parameter-0 canvas")).data.datasets
             .flatMap(({data, pointStyle}) => data.map(({trial}) => [trial.number, pointStyle])).sort()""")
         self.assertEqual(shapes, [[1, "circle"], [2, "rectRot"], [3, "rect"]])
         troupe("sweep", "report", self.out, "--compare", "2,1")
         self.browser.refresh()
-        colors = self.browser.execute_script('return [...document.querySelectorAll("#compared th[scope=col]")].map(({style}) => style.color)')
+        colors = self.browser.execute_script(
+            'return [...document.querySelectorAll("#compared th[scope=col]")].map(({style}) => style.color)'
+        )
         self.assertEqual([color == "var(--good)" for color in colors], [True, False])
 
     def test_the_best_trial_is_named_beyond_5000_trials(self) -> None:
-        self.open_report("", command=["/bin/echo", "${args_no_hyphens}"], metric={"name": "score", "goal": "maximize"}, parameters={"score": {"min": 1, "max": 5050}})
+        self.open_report(
+            "",
+            command=["/bin/echo", "${args_no_hyphens}"],
+            metric={"name": "score", "goal": "maximize"},
+            parameters={"score": {"min": 1, "max": 5050}},
+        )
         self.assertIn("trial 5050 with score 5050", self.find("#best").text)
         self.assertRegex(self.find("#sample").text, r"showing [\d,]+ of 5,050 trials")
         self.assertEqual(self.column("Trial")[:2], ["5050", "5049"])
@@ -103,7 +121,9 @@ class ReportPage(unittest.TestCase):
     def test_the_table_sorts_and_filters(self) -> None:
         script = 'x=${1#x=}; echo loss=$((20 - x)); [ "$x" != 12 ]'
         self.open_report(script, metric={"name": "loss"}, parameters={"x": {"min": 1, "max": 12}})
-        self.assertIn("trial 11 with loss 9", self.find("#best").text)  # Trial 12 reports a lower loss, but fails.
+        self.assertIn(
+            "trial 11 with loss 9", self.find("#best").text
+        )  # Trial 12 reports a lower loss, but fails.
         self.assertFalse(self.find("#sample").is_displayed())
         self.assertEqual(self.column("Trial"), [str(number) for number in [*range(11, 0, -1), 12]])
         self.find("#trials th button").click()
@@ -117,7 +137,9 @@ class ReportPage(unittest.TestCase):
 
     def test_outliers_do_not_flatten_the_axes(self) -> None:
         rate = {"distribution": "log_uniform_values", "min": 1e-5, "max": 0.1}
-        self.open_report(EXPLODING_TRIAL, method="random", run_cap=50, metric={"name": "loss"}, parameters={"lr": rate})
+        self.open_report(
+            EXPLODING_TRIAL, method="random", run_cap=50, metric={"name": "loss"}, parameters={"lr": rate}
+        )
         self.assertIn("trial 1 with loss 0.301", self.find("#best").text)
         self.assertEqual(self.chart("parameter-0")["x"]["type"], "logarithmic")
         self.assertIn("0.001", self.chart("parameter-0")["x"]["labels"])
@@ -134,31 +156,43 @@ class ReportPage(unittest.TestCase):
         self.assertEqual(self.chart("curves")["marks"], 0)
 
     def test_a_metric_that_spans_decades_starts_on_a_log_scale(self) -> None:
-        self.open_report('echo "loss=1e-${1#x=}"', metric={"name": "loss"}, parameters={"x": {"min": 1, "max": 6}})
+        self.open_report(
+            'echo "loss=1e-${1#x=}"', metric={"name": "loss"}, parameters={"x": {"min": 1, "max": 6}}
+        )
         axis = self.chart("progress")["y"]
         self.assertEqual(axis["type"], "logarithmic")
         self.assertEqual(axis["labels"], ["1e-6", "1e-5", "0.0001", "0.001", "0.01", "0.1"])
 
     def test_user_text_stays_text(self) -> None:
         values = [MARKUP, "<!--<script>", "%DATA%", *(f"optimizer-{i}" for i in range(12))]
-        self.open_report("echo loss=$TROUPE_TRIAL", metric={"name": "loss"}, parameters={"kind": {"values": values}})
+        self.open_report(
+            "echo loss=$TROUPE_TRIAL", metric={"name": "loss"}, parameters={"kind": {"values": values}}
+        )
         self.assertIn(MARKUP, self.find("#best").text)
         self.assertEqual(self.column("kind"), values)
         self.assertEqual(self.chart("parameter-0")["y"]["labels"], values)
         canvas = self.find("#progress canvas")
-        ActionChains(self.browser).move_to_element_with_offset(canvas, *self.browser.execute_script(OFFSET, 1)).click().perform()
+        ActionChains(self.browser).move_to_element_with_offset(
+            canvas, *self.browser.execute_script(OFFSET, 1)
+        ).click().perform()
         self.assertIn(MARKUP, self.find("#tip").text)
         self.assertIn(MARKUP, self.find("tr.selected").text)
         self.assertEqual(self.count("b"), 0)
 
     def test_several_metrics_have_a_front_and_no_overall_best(self) -> None:
         metrics = [{"name": "loss"}, {"name": "speed", "goal": "maximize"}]
-        self.open_report('echo "loss=${1#x=} speed=${1#x=}"', metrics=metrics, parameters={"x": {"values": [1, 2]}})
+        self.open_report(
+            'echo "loss=${1#x=} speed=${1#x=}"', metrics=metrics, parameters={"x": {"values": [1, 2]}}
+        )
         self.assertIn("Best loss: trial 1 with loss 1, speed 1", self.find("#best").text)
         self.assertIn("The Pareto front has 2 trials", self.find("body").text)
 
     def test_chosen_trials_are_compared(self) -> None:
-        self.open_report('x=${1#x=}; echo "loss=0.$x size=${x}0"; echo "loss=1 size=0"', metric={"name": "loss"}, parameters={"x": {"values": [1, 2, 3]}})
+        self.open_report(
+            'x=${1#x=}; echo "loss=0.$x size=${x}0"; echo "loss=1 size=0"',
+            metric={"name": "loss"},
+            parameters={"x": {"values": [1, 2, 3]}},
+        )
         self.assertFalse(self.find("#comparison").is_displayed())
         troupe("sweep", "report", self.out, "--compare", "3")
         self.browser.refresh()

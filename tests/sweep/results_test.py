@@ -27,13 +27,21 @@ class Results(SweepCase):
 
     def test_points_are_ranked_by_the_mean_of_their_repeats(self):
         self.write(REPEATED, {"model": ["erratic", "steady", "fragile"]}, {"keep": 1})
-        self.assertIn("mean of trials 4 to 6, with a standard error of 0.0577", self.run_sweep("--repeat", "seed=7,8,9"))
+        self.assertIn(
+            "mean of trials 4 to 6, with a standard error of 0.0577", self.run_sweep("--repeat", "seed=7,8,9")
+        )
         best = self.best()
         self.assertEqual((best["point"], best["parameters"]), (2, {"model": "steady", "seed": 7}))
         self.assertAlmostEqual(best["value"], 0.4)
         self.assertAlmostEqual(best["standard_error"], statistics.stdev([0.4, 0.5, 0.3]) / 3**0.5)
-        self.assertEqual([(row["seed"], row["point"], row["mean_loss"]) for row in self.rows()[6:]], [(seed, "3", "") for seed in "789"])
-        self.assertEqual([self.saved(trial) for trial in range(1, 10)], [None] * 3 + ["steady"] * 3 + ["fragile"] * 2 + [None])
+        self.assertEqual(
+            [(row["seed"], row["point"], row["mean_loss"]) for row in self.rows()[6:]],
+            [(seed, "3", "") for seed in "789"],
+        )
+        self.assertEqual(
+            [self.saved(trial) for trial in range(1, 10)],
+            [None] * 3 + ["steady"] * 3 + ["fragile"] * 2 + [None],
+        )
         (self.directory / "mended").touch()
         self.sweep("resume", "out", "--retry-failed")
         self.assertEqual(self.best()["point"], 3)
@@ -51,21 +59,44 @@ class Results(SweepCase):
                 print(f"epoch={epoch} loss={level + 9 * (given['model'] == 'unlucky' and given['fold'] == 0 and epoch == 1)}")
             (files / "model").write_text("saved")
         """
-        self.write(script, {"model": ["first", "bad", "unlucky"]}, {"repeats": {"fold": [0, 1, 2]}, "stopping": {"type": "asha", "max": 4}, "concurrency": 1, "keep": 1})
+        self.write(
+            script,
+            {"model": ["first", "bad", "unlucky"]},
+            {
+                "repeats": {"fold": [0, 1, 2]},
+                "stopping": {"type": "asha", "max": 4},
+                "concurrency": 1,
+                "keep": 1,
+            },
+        )
         self.assertIn("mean of trials 7 to 9", self.run_sweep())
-        self.assertEqual(list(zip(self.column("state"), self.column("step"))), [("complete", 4)] * 3 + [("stopped", 1)] * 3 + [("complete", 4)] * 3)
+        self.assertEqual(
+            list(zip(self.column("state"), self.column("step"))),
+            [("complete", 4)] * 3 + [("stopped", 1)] * 3 + [("complete", 4)] * 3,
+        )
         self.assertEqual([self.saved(trial) for trial in (7, 8, 9)], ["saved"] * 3)
-        self.assertEqual([json.loads(line)["state"] for line in self.sweep("trials", "out", "--json").splitlines()], self.column("state"))
+        self.assertEqual(
+            [json.loads(line)["state"] for line in self.sweep("trials", "out", "--json").splitlines()],
+            self.column("state"),
+        )
 
     def test_a_searcher_repeats_its_points_within_the_constraints(self):
         troupe = {"repeats": {"fold": [0, 1]}, "constraints": "low < high"}
         parameters = {"low": {"min": 0.0, "max": 1.0}, "high": {"min": 0.0, "max": 1.0}}
-        self.write('print("loss:", given["high"] - given["low"] + given["fold"])', parameters, troupe, method="bayes", run_cap=16)
+        self.write(
+            'print("loss:", given["high"] - given["low"] + given["fold"])',
+            parameters,
+            troupe,
+            method="bayes",
+            run_cap=16,
+        )
         self.assertIn("must be a multiple of 2, got 3", self.run_sweep("--trials", "3", status=1))
         self.run_sweep()
         tried = self.column("parameters")
         self.assertEqual([{**point, "fold": 1} for point in tried[::2]], tried[1::2])
-        self.assertEqual(len({(point["low"], point["high"]) for point in tried if point["low"] < point["high"]}), 8)
+        self.assertEqual(
+            len({(point["low"], point["high"]) for point in tried if point["low"] < point["high"]}), 8
+        )
 
     def test_other_metrics_are_those_of_the_best_step(self):
         script = """
@@ -75,7 +106,9 @@ class Results(SweepCase):
         self.write(script, {"x": [1]})
         self.assertIn("at step 2: before=2 beside=2 after=2", self.run_sweep())
         self.assertEqual(self.best()["metrics_at_best"], {"before": 2, "beside": 2, "after": 2})
-        self.assertEqual([self.rows()[0][name] for name in ("after", "best_step", "after_at_best")], ["3", "2", "2"])
+        self.assertEqual(
+            [self.rows()[0][name] for name in ("after", "best_step", "after_at_best")], ["3", "2", "2"]
+        )
 
     def test_only_the_run_of_the_sweep_counts(self):
         script = """
@@ -108,7 +141,9 @@ class Results(SweepCase):
         module.write_text("LOSS = 0.5")
         self.assertIn("network/layers.py has changed", self.sweep("resume", "out", "--trials", "3"))
         self.assertEqual([row["code"] for row in self.rows()], ["1", "1", "2"])
-        copies = [(self.directory / f"out/code/{version}/network/layers.py").read_text() for version in (1, 2)]
+        copies = [
+            (self.directory / f"out/code/{version}/network/layers.py").read_text() for version in (1, 2)
+        ]
         self.assertEqual(copies, ["LOSS = 1", "LOSS = 0.5"])
 
     def test_a_second_change_of_a_file_is_refused_too(self):
@@ -137,10 +172,17 @@ class Results(SweepCase):
         code = self.directory / "out/code"
         self.assertEqual(sorted(path.name for path in code.rglob("*")), ["1", "tokenizer.py", "train.py"])
         self.assertEqual(code.stat().st_mode & 0o777, 0o700)
-        self.assertEqual([self.journal_has(f"{name}.yaml") for name in ("hf_token", "linked", "neighbor")], [True, True, False])
+        self.assertEqual(
+            [self.journal_has(f"{name}.yaml") for name in ("hf_token", "linked", "neighbor")],
+            [True, True, False],
+        )
 
     def test_the_same_command_continues_its_sweep(self):
-        self.write('open("ran", "a").write(str(given["x"]))\ngiven["x"] == 1 or wait_for("go")\nprint("loss: 1")', {"x": [1, 2]}, {"concurrency": 1})
+        self.write(
+            'open("ran", "a").write(str(given["x"]))\ngiven["x"] == 1 or wait_for("go")\nprint("loss: 1")',
+            {"x": [1, 2]},
+            {"concurrency": 1},
+        )
         with self.start("troupe", "sweep", "run", "sweep.json", "--out", "out") as first:
             ran = self.directory / "ran"
             wait_until(lambda: ran.exists() and ran.read_text() == "12")
@@ -150,7 +192,9 @@ class Results(SweepCase):
         self.assertIn("2 complete", self.run_sweep())
         self.assertIn("2 complete", self.run_sweep())
         self.assertEqual(ran.read_text(), "122")
-        self.assertIn("already contains a sweep, which has other settings", self.run_sweep("--seed", "1", status=1))
+        self.assertIn(
+            "already contains a sweep, which has other settings", self.run_sweep("--seed", "1", status=1)
+        )
         (self.directory / "train.py").write_text("print('loss: 0')")
         self.assertIn("train.py has changed", self.run_sweep(status=1))
 

@@ -24,7 +24,9 @@ class Search(SweepCase):
         self.write(SQUARE, parameters, method="bayes", run_cap=2)
         self.run_sweep("--initial-trial", "x=0.0003,n=3")
         self.assertEqual(self.trials()[0]["parameters"], {"x": 0.0003, "n": 3})
-        self.assertIn("x = 2 is outside the search space", self.run_sweep("--initial-trial", "x=2", out="bad", status=1))
+        self.assertIn(
+            "x = 2 is outside the search space", self.run_sweep("--initial-trial", "x=2", out="bad", status=1)
+        )
 
     def test_a_warm_start_skips_known_combinations(self):
         self.write(SQUARE, {"x": [1, 2, 3]})
@@ -39,7 +41,9 @@ class Search(SweepCase):
         self.write(SQUARE, {"x": [1], "epochs": 3})
         self.assertIn("no value for epochs", self.run_sweep("--warm-start", "old", out="bad", status=1))
         self.write(SQUARE, {"x": [1]}, metric={"name": "accuracy"})
-        self.assertIn('its objective is "minimize loss"', self.run_sweep("--warm-start", "old", out="bad", status=1))
+        self.assertIn(
+            'its objective is "minimize loss"', self.run_sweep("--warm-start", "old", out="bad", status=1)
+        )
 
     def test_a_warm_start_informs_the_searcher(self):
         self.write(SQUARE, RANGE, {"searcher": "sobol"}, run_cap=12)
@@ -49,7 +53,10 @@ class Search(SweepCase):
         self.assertAlmostEqual(self.trials()[0]["parameters"]["x"], 0.3, delta=0.05)
 
     def test_conditional_parameters(self):
-        parameters = {"momentum": {"values": [0.0, 0.9], "when": {"optimizer": "sgd"}}, "optimizer": ["adam", "sgd"]}
+        parameters = {
+            "momentum": {"values": [0.0, 0.9], "when": {"optimizer": "sgd"}},
+            "optimizer": ["adam", "sgd"],
+        }
         self.write('print("loss:", len(sys.argv) - 1)', parameters)
         self.assertIn("grid points: 3", self.sweep("preview", "sweep.json"))
         output = self.run_sweep("--initial-trial", "optimizer=adam,momentum=0.9", out="initial")
@@ -73,7 +80,11 @@ class Search(SweepCase):
         self.assertEqual([bool(self.saved(trial)) for trial in (1, 2, 3, 4)], [True, True, False, True])
 
     def test_a_function_has_conditional_parameters_and_a_pareto_front(self):
-        front = [line for line in self.command("sweep_functions", "pareto", "out").splitlines() if line.startswith("front: ")]
+        front = [
+            line
+            for line in self.command("sweep_functions", "pareto", "out").splitlines()
+            if line.startswith("front: ")
+        ]
         self.assertEqual(front, ["front: loss 0, speed 1", "front: loss 1, speed 5"])
 
     def test_a_warm_start_names_the_results_that_it_cannot_pass_on(self):
@@ -94,14 +105,20 @@ class Search(SweepCase):
         script = self.directory / "train.sh"
         script.write_bytes(b"#!/bin/sh\r\necho accuracy=1\r\n")
         script.chmod(0o755)
-        output = self.sweep("run", "./train.sh", "layers=[64,64],[32]", "--metric", "accuracy", "--out", "out", status=1)
+        output = self.sweep(
+            "run", "./train.sh", "layers=[64,64],[32]", "--metric", "accuracy", "--out", "out", status=1
+        )
         self.assertIn("accuracy is minimized", output)
         self.assertIn("ends with a carriage return", output)
         self.assertEqual(self.column("parameters"), [{"layers": [64, 64]}, {"layers": [32]}])
 
     def test_preview_shows_the_command(self):
-        self.write("", {"x": [1.0], "tag": ["a b"]}, command=["python3", "${program}", "${args}", "dir=${now:%H}"])
-        self.assertIn("python3 train.py --x=1.0 '--tag=a b' 'dir=${now:%H}'", self.sweep("preview", "sweep.json"))
+        self.write(
+            "", {"x": [1.0], "tag": ["a b"]}, command=["python3", "${program}", "${args}", "dir=${now:%H}"]
+        )
+        self.assertIn(
+            "python3 train.py --x=1.0 '--tag=a b' 'dir=${now:%H}'", self.sweep("preview", "sweep.json")
+        )
         self.write("", {"x": [1]}, command=["python3", "${arg}"])
         self.assertIn("did you mean args?", self.sweep("preview", "sweep.json", status=1))
 

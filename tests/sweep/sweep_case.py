@@ -31,13 +31,26 @@ class SweepCase(unittest.TestCase):
     def write(self, script, parameters, troupe=None, **keys):
         """Writes train.py and sweep.json."""
         (self.directory / "train.py").write_text(PRELUDE + textwrap.dedent(script))
-        config = {"program": "train.py", "method": "grid", "metric": {"name": "loss"}, "parameters": parameters, **keys}
+        config = {
+            "program": "train.py",
+            "method": "grid",
+            "metric": {"name": "loss"},
+            "parameters": parameters,
+            **keys,
+        }
         config["troupe"] = troupe or {}
-        (self.directory / "sweep.json").write_text(json.dumps({key: value for key, value in config.items() if value}))
+        (self.directory / "sweep.json").write_text(
+            json.dumps({key: value for key, value in config.items() if value})
+        )
 
     def start(self, *arguments):
         return subprocess.Popen(
-            arguments, cwd=self.directory, env=self.environment, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+            arguments,
+            cwd=self.directory,
+            env=self.environment,
+            text=True,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
         )
 
     def command(self, *arguments, status=0):

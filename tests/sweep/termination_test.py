@@ -19,7 +19,9 @@ class Saving(SweepCase):
         script = 'for loss in (3, 2, 1, 0.9, 0.8): print(f"loss={loss}")' + SAVE
         self.write(script, {"x": [1]}, {"stopping": {"type": "asha", "max": 3}})
         self.run_sweep()
-        self.assertEqual((self.column("state"), self.column("step"), self.saved(1)), (["complete"], [3], "weights"))
+        self.assertEqual(
+            (self.column("state"), self.column("step"), self.saved(1)), (["complete"], [3], "weights")
+        )
 
     def test_a_trial_that_trains_past_max_is_terminated(self):
         script = 'for epoch in range(1, 5): print(f"epoch={epoch} loss={1 / epoch}")\nwait_for("never")'
@@ -28,7 +30,9 @@ class Saving(SweepCase):
         self.assertEqual((self.column("state"), self.column("best")), (["complete"], [0.5]))
 
     def test_a_crash_while_saving_is_a_failure(self):
-        self.write('print("loss=1")\nsys.exit("disk full")', {"x": [1]}, {"stopping": {"type": "asha", "max": 1}})
+        self.write(
+            'print("loss=1")\nsys.exit("disk full")', {"x": [1]}, {"stopping": {"type": "asha", "max": 1}}
+        )
         self.assertIn("disk full", self.run_sweep(status=1))
         self.assertEqual(self.column("state"), ["failed"])
 
@@ -36,11 +40,18 @@ class Saving(SweepCase):
         script = 'for loss in (0.9, 0.1, 0.05): print(f"loss={loss}")' + SAVE
         self.write(script, {"x": [1, 2]}, {"concurrency": 1}, metric={"name": "loss", "target": 0.2})
         self.assertIn("reached its target", self.run_sweep())
-        self.assertEqual((self.column("state"), self.column("best"), self.saved(1)), (["complete"], [0.05], "weights"))
+        self.assertEqual(
+            (self.column("state"), self.column("best"), self.saved(1)), (["complete"], [0.05], "weights")
+        )
 
     def test_the_target_applies_to_the_last_value_if_that_ranks_trials(self):
         script = 'print("loss=0.1")\nprint("loss:", {1: 0.9, 2: 0.15, 3: 0.01}[given["x"]])'
-        self.write(script, {"x": [1, 2, 3]}, {"concurrency": 1, "rank_by": "last"}, metric={"name": "loss", "target": 0.2})
+        self.write(
+            script,
+            {"x": [1, 2, 3]},
+            {"concurrency": 1, "rank_by": "last"},
+            metric={"name": "loss", "target": 0.2},
+        )
         self.assertIn("reached its target", self.run_sweep())
         self.assertEqual(self.column("value"), [0.9, 0.15])
 
@@ -57,7 +68,9 @@ class Saving(SweepCase):
 
     def test_when_a_band_is_its_last_epoch(self):
         script = 'for epoch in range(3): print("loss:", given["x"])' + SAVE
-        self.write(script, {"x": [1, 2]}, {"concurrency": 1}, early_terminate={"type": "hyperband", "min_iter": 3})
+        self.write(
+            script, {"x": [1, 2]}, {"concurrency": 1}, early_terminate={"type": "hyperband", "min_iter": 3}
+        )
         self.run_sweep()
         self.assertEqual((self.column("state"), self.saved(2)), (["complete", "complete"], "weights"))
 
@@ -105,11 +118,15 @@ class States(SweepCase):
             self.assertEqual((best["trial"], best["value"]), expected)
 
     def test_retry_failed(self):
-        self.write('print("loss:", given["x"])\nopen("data")', {"x": {"min": 1, "max": 7}}, {"concurrency": 1})
+        self.write(
+            'print("loss:", given["x"])\nopen("data")', {"x": {"min": 1, "max": 7}}, {"concurrency": 1}
+        )
         self.assertIn("the first 5 trials have all failed", self.run_sweep(status=1))
         (self.directory / "data").touch()
         self.sweep("resume", "out", "--retry-failed")
-        self.assertEqual((self.column("state"), self.column("best")), (["complete"] * 7, [1, 2, 3, 4, 5, 6, 7]))
+        self.assertEqual(
+            (self.column("state"), self.column("best")), (["complete"] * 7, [1, 2, 3, 4, 5, 6, 7])
+        )
 
 
 class Limits(SweepCase):
@@ -124,7 +141,10 @@ class Limits(SweepCase):
             self.assertEqual(states, [state])
 
     def test_trial_time_of_functions(self):
-        self.assertIn("2 timed out, 2 failed", self.command("sweep_functions", "limits", "out", "troupe.trial_time", "3s"))
+        self.assertIn(
+            "2 timed out, 2 failed",
+            self.command("sweep_functions", "limits", "out", "troupe.trial_time", "3s"),
+        )
         self.assertEqual(self.column("state"), ["complete", "timed_out", "timed_out"])
         self.assertEqual(self.column("best"), [1, 2, None])
 

@@ -18,22 +18,39 @@ class Checkpoints(TraineeCase):
         shutil.unpack_archive(STORED, self.directory)
         model = self.directory / "model"
         # A single step could not reproduce this model, so it must come from the checkpoint.
-        subprocess.run(["digits", "--steps", "1", "--checkpoint", self.directory, "--save", model], check=True, timeout=200)
+        subprocess.run(
+            ["digits", "--steps", "1", "--checkpoint", self.directory, "--save", model],
+            check=True,
+            timeout=200,
+        )
         self.assertEqual(hashlib.sha256(model.read_bytes()).hexdigest(), STORED_MODEL_HASH)
-        subprocess.run(["digits", "--steps", "50", "--ranks", "3", "--checkpoint", self.directory], check=True, timeout=200)
+        subprocess.run(
+            ["digits", "--steps", "50", "--ranks", "3", "--checkpoint", self.directory],
+            check=True,
+            timeout=200,
+        )
         self.assertEqual(max(self.directory.glob("names/steps/*")).name, "000000000050")
 
     def test_a_finished_training_returns_the_same_result_again(self) -> None:
-        self.assertEqual(self.result(f"in={self.directory}", "folder=run"), self.result(f"folder={self.directory}/run", "ranks=2"))
+        self.assertEqual(
+            self.result(f"in={self.directory}", "folder=run"),
+            self.result(f"folder={self.directory}/run", "ranks=2"),
+        )
 
     def test_a_resumed_training_names_the_changes(self) -> None:
         self.result(f"folder={self.directory}")
         self.assertNotIn("resumes", self.messages)
         self.result(f"folder={self.directory}", "epochs=16")
-        self.assertIn(f"training resumes from step 300 in {self.directory}\n  epochs changed from 15 to 16\n", self.messages)
+        self.assertIn(
+            f"training resumes from step 300 in {self.directory}\n  epochs changed from 15 to 16\n",
+            self.messages,
+        )
 
     def test_a_final_checkpoint_that_fails_is_an_error_with_the_result(self) -> None:
-        self.assertRegex(self.failure("how=blocks", f"folder={self.directory}"), "the final checkpoint could not be written .* the result has slope 2.00")
+        self.assertRegex(
+            self.failure("how=blocks", f"folder={self.directory}"),
+            "the final checkpoint could not be written .* the result has slope 2.00",
+        )
 
     def test_a_resumed_training_continues_after_a_failed_checkpoint(self) -> None:
         self.result(f"folder={self.directory}", "epochs=14")

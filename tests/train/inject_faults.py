@@ -28,7 +28,10 @@ TRAINING_TIMEOUT = 240  # seconds
 def faults_of(seed: int, count: int) -> list[plan.Fault]:
     many = [fault for fault in plan.make(seed, 1000, HOSTS, True) if fault.what not in ("driver", "standby")]
     chosen = [fault for fault in many if fault.act == "kill"][: count - 2]
-    chosen += [next(fault for fault in many if fault.act == "stop"), next(fault for fault in many if fault.what == "cut")]
+    chosen += [
+        next(fault for fault in many if fault.act == "stop"),
+        next(fault for fault in many if fault.what == "cut"),
+    ]
     random.Random(seed).shuffle(chosen)
     return chosen
 
@@ -54,11 +57,16 @@ class Trainings:
     def train(self, name: str, arguments: list[str], faults: list[plan.Fault]) -> str:
         """Returns the last line of output: the steps, how often samples were seen, and the bits of the parameter and the loss."""
         enough = Path(self.directory, name + ".enough")
-        program = self.cluster.start("driver", name, 0, [self.cluster.bin + "/trainee", f"until={enough}", *arguments])
+        program = self.cluster.start(
+            "driver", name, 0, [self.cluster.bin + "/trainee", f"until={enough}", *arguments]
+        )
         if faults:
             wait(lambda: program.says("step") or program.status() is not None, TRAINING_TIMEOUT)
             began = time.monotonic()
-            injector = Faults(self.cluster, lambda text: self.history.write(f"{name} {time.monotonic() - began:7.3f} {text}\n"))
+            injector = Faults(
+                self.cluster,
+                lambda text: self.history.write(f"{name} {time.monotonic() - began:7.3f} {text}\n"),
+            )
             injector.run(faults, lambda: None)
             self.met += injector.kills + injector.others
             enough.touch()
@@ -66,11 +74,19 @@ class Trainings:
             raise Trouble(f"{name} has not ended after {TRAINING_TIMEOUT} s")
         output = Path(program.out_path).read_text()
         if program.status() != 0:
-            raise Trouble(f"{name} has ended with {program.status()}: {output[-500:]}{Path(program.err_path).read_text()[-1000:]}")
+            raise Trouble(
+                f"{name} has ended with {program.status()}: {output[-500:]}{Path(program.err_path).read_text()[-1000:]}"
+            )
         return output.splitlines()[-1]
 
     def compare(self, seed: int, ranks: int, faults: int) -> str:
-        arguments = [f"seed={seed}", f"ranks={ranks}", f"pause={300 * ranks}", "epochs=100000", f"folder={self.directory}/seed{seed}"]
+        arguments = [
+            f"seed={seed}",
+            f"ranks={ranks}",
+            f"pause={300 * ranks}",
+            "epochs=100000",
+            f"folder={self.directory}/seed{seed}",
+        ]
         found = self.train(f"seed{seed}", arguments, faults_of(seed, faults))
         epochs = int(found.split("steps=")[1].split()[0]) // EPOCH
         alone = self.train(f"alone{seed}", [f"seed={seed}", "ranks=1", f"epochs={epochs}"], [])
@@ -87,7 +103,12 @@ class Trainings:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--runs", type=int, default=100)
-    parser.add_argument("--seed", type=int, default=1, help="seed of the first run, which each further run increments (default: 1)")
+    parser.add_argument(
+        "--seed",
+        type=int,
+        default=1,
+        help="seed of the first run, which each further run increments (default: 1)",
+    )
     parser.add_argument("--faults", type=int, default=6, help="number of faults in each run (default: 6)")
     parser.add_argument("--bin", default=str(TOP / "build" / "release" / "bin"))
     chosen = parser.parse_args()
@@ -100,7 +121,10 @@ def main() -> int:
         for seed in range(chosen.seed, chosen.seed + chosen.runs):
             ranks = RANKS[seed % len(RANKS)]
             try:
-                print(f"inject_faults: seed {seed}, {ranks} ranks, same as without faults: {trainings.compare(seed, ranks, chosen.faults)}", flush=True)
+                print(
+                    f"inject_faults: seed {seed}, {ranks} ranks, same as without faults: {trainings.compare(seed, ranks, chosen.faults)}",
+                    flush=True,
+                )
             except Trouble as trouble:
                 bad += 1
                 print(f"inject_faults: seed {seed}, {ranks} ranks: {trouble}", flush=True)

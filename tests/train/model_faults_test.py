@@ -13,7 +13,9 @@ class ModelFaults(TraineeCase):
         self.assertRegex(self.messages, r"skipped a batch .* its samples are (.*, )?123\b")
         self.assertRegex(self.messages, r"skipped 1[56] batches in 300 steps")
         self.assertEqual(self.result("how=flips", f"folder={self.directory}/flips"), expected)
-        self.assertEqual(self.result("kill=300", f"until={self.directory}/never"), expected)  # The rank is killed before it returns the result.
+        self.assertEqual(
+            self.result("kill=300", f"until={self.directory}/never"), expected
+        )  # The rank is killed before it returns the result.
         spiked = self.result("how=spikes", "spike=1000", f"folder={self.directory}/spikes")
         self.assertIn("slope=2.00 steps=300", spiked)
         self.assertNotEqual(spiked, expected)  # The rollback has skipped some samples.
@@ -21,7 +23,10 @@ class ModelFaults(TraineeCase):
     def test_a_rank_that_hangs_is_named_and_replaced(self) -> None:
         expected = self.result("ranks=1")
         for ranks in (1, 2):
-            self.assertEqual(self.result("how=hangs", f"ranks={ranks}", "timeout=3", f"folder={self.directory}/{ranks}"), expected)
+            self.assertEqual(
+                self.result("how=hangs", f"ranks={ranks}", "timeout=3", f"folder={self.directory}/{ranks}"),
+                expected,
+            )
             self.assertRegex(self.messages, r"rank \d on .* has not responded")
 
     def test_gradient_accumulation_makes_micro_batches_smaller_than_shards(self) -> None:
@@ -54,11 +59,16 @@ class ModelFaults(TraineeCase):
                 self.assertIn(cause, self.failure(f"how={how}", f"until={self.directory}/never"))
 
     def test_a_report_stops_the_training_and_it_resumes_from_there(self) -> None:
-        self.assertIn("steps=20 seen=1..1", self.result(f"until={self.directory}", f"folder={self.directory}"))
+        self.assertIn(
+            "steps=20 seen=1..1", self.result(f"until={self.directory}", f"folder={self.directory}")
+        )
         self.assertEqual(self.result(f"folder={self.directory}"), self.result())
 
     def test_trials_of_a_sweep_that_fills_the_cluster(self) -> None:
-        self.assertRegex(self.run_trainee(0, (f"sweep={self.directory}/sweep",)), r"trials=8 failed=0 stopped=[1-7] best=.*0\.1\b")
+        self.assertRegex(
+            self.run_trainee(0, (f"sweep={self.directory}/sweep",)),
+            r"trials=8 failed=0 stopped=[1-7] best=.*0\.1\b",
+        )
 
 
 if __name__ == "__main__":

@@ -23,7 +23,15 @@ def kill_node(name: str) -> None:
 def remove_node(how: str, enough: Path) -> None:
     """Trains on two nodes with one CPU each, removes the first rank's node, and lets the training finish on the other."""
     ranks = 2 if how == "kill" else 1
-    arguments = ["trainee", "ranks=1", f"most={ranks}", "cpus=1", "pause=100", "epochs=2000", f"until={enough}"]
+    arguments = [
+        "trainee",
+        "ranks=1",
+        f"most={ranks}",
+        "cpus=1",
+        "pause=100",
+        "epochs=2000",
+        f"until={enough}",
+    ]
     with subprocess.Popen(arguments, stdout=subprocess.PIPE, text=True) as program:
         assert program.stdout is not None
         lines = program.stdout

@@ -26,19 +26,38 @@ class InMemory(AttachedCase):
 
     def setUp(self) -> None:
         super().setUp()
-        self.env = {name: value for name, value in os.environ.items() if not re.match(r"AWS_|RCLONE_|TROUPE_S3_|(?i:.*_proxy$)", name)}
+        self.env = {
+            name: value
+            for name, value in os.environ.items()
+            if not re.match(r"AWS_|RCLONE_|TROUPE_S3_|(?i:.*_proxy$)", name)
+        }
         self.env |= {"HOME": str(self.directory), "PYTHONPATH": PYARROW, "TROUPE_PYTHON": sys.executable}
         self.start_gateway()
         self.call(RCLONE, "mkdir", ":s3:runs")
 
     def start_gateway(self) -> None:
-        server = self.start(RCLONE, "serve", "s3", "--addr", "127.0.0.1:0", self.backend(), RCLONE_AUTH_KEY=f'"{KEY},{SECRET}"')
+        server = self.start(
+            RCLONE,
+            "serve",
+            "s3",
+            "--addr",
+            "127.0.0.1:0",
+            self.backend(),
+            RCLONE_AUTH_KEY=f'"{KEY},{SECRET}"',
+        )
         url = wait_for_output(server, r"Starting s3 server on \[(http://127.0.0.1:\d+)")[1]
         self.env |= {"AWS_ENDPOINT_URL": url, "AWS_ACCESS_KEY_ID": KEY, "AWS_SECRET_ACCESS_KEY": SECRET}
-        self.env |= {"RCLONE_S3_PROVIDER": "Rclone", "RCLONE_S3_ENDPOINT": url, "RCLONE_S3_ACCESS_KEY_ID": KEY, "RCLONE_S3_SECRET_ACCESS_KEY": SECRET}
+        self.env |= {
+            "RCLONE_S3_PROVIDER": "Rclone",
+            "RCLONE_S3_ENDPOINT": url,
+            "RCLONE_S3_ACCESS_KEY_ID": KEY,
+            "RCLONE_S3_SECRET_ACCESS_KEY": SECRET,
+        }
 
     def keys(self, prefix: str) -> list[str]:
-        return self.call(RCLONE, "--quiet", "lsf", "--recursive", "--files-only", f":s3:runs/{prefix}").splitlines()
+        return self.call(
+            RCLONE, "--quiet", "lsf", "--recursive", "--files-only", f":s3:runs/{prefix}"
+        ).splitlines()
 
     def has_checkpoint(self, run: str) -> bool:
         return any(key.startswith(f"{run}/names/steps/") for key in self.keys(""))
@@ -49,7 +68,11 @@ class InMemory(AttachedCase):
 
     def read(self, **pipeline: object) -> list[object]:
         self.prepare(output={"directory": "out", "format": "jsonl"}, **pipeline)
-        return [json.loads(line) for shard in sorted(self.directory.glob("out/part-*")) for line in shard.read_text().splitlines()]
+        return [
+            json.loads(line)
+            for shard in sorted(self.directory.glob("out/part-*"))
+            for line in shard.read_text().splitlines()
+        ]
 
     def test_a_killed_training_resumes(self) -> None:
         self.call("digits", "--steps", "600", "--save", "alone")
@@ -76,8 +99,14 @@ class InMemory(AttachedCase):
         records = [{"id": number, "text": "x" * 100} for number in range(200)]
         (self.directory / "in.jsonl").write_text("".join(json.dumps(record) + "\n" for record in records))
         for output in ({"shard_size": "4KiB"}, {}):
-            self.prepare(input="in.jsonl", validation={"fraction": 0.5}, output={"directory": "s3://runs/cleaned", **output})
-            self.assertEqual(self.read(input="s3://runs/cleaned", split="all", steps=[{"sort": "id"}]), records)
+            self.prepare(
+                input="in.jsonl",
+                validation={"fraction": 0.5},
+                output={"directory": "s3://runs/cleaned", **output},
+            )
+            self.assertEqual(
+                self.read(input="s3://runs/cleaned", split="all", steps=[{"sort": "id"}]), records
+            )
         self.assertEqual(sorted(self.keys("cleaned/train")), ["_SUCCESS", "part-00000.parquet"])
 
     def test_a_listing_of_several_pages_is_complete(self) -> None:
@@ -91,8 +120,14 @@ class InMemory(AttachedCase):
 
     def test_errors_name_their_cause(self) -> None:
         self.assertIn("bucket none not found", self.call("digits", "--checkpoint", "s3://none/x", status=1))
-        self.assertIn("SignatureDoesNotMatch", self.call("digits", "--checkpoint", "s3://runs/x", status=1, AWS_SECRET_ACCESS_KEY="no"))
-        self.assertIn("no input files found", self.prepare(status=1, input="s3://runs/absent", output={"directory": "out"}))
+        self.assertIn(
+            "SignatureDoesNotMatch",
+            self.call("digits", "--checkpoint", "s3://runs/x", status=1, AWS_SECRET_ACCESS_KEY="no"),
+        )
+        self.assertIn(
+            "no input files found",
+            self.prepare(status=1, input="s3://runs/absent", output={"directory": "out"}),
+        )
 
 
 class InADirectory(InMemory):

@@ -32,11 +32,22 @@ class Bucket(unittest.TestCase):
 
     def digits(self, *arguments: str, **variables: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run(
-            ["digits", *arguments], env=self.environment | variables, capture_output=True, text=True, check=False, timeout=200
+            ["digits", *arguments],
+            env=self.environment | variables,
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=200,
         )
 
     def start_digits(self, *arguments: str) -> subprocess.Popen[str]:
-        program = subprocess.Popen(["digits", *arguments], env=self.environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        program = subprocess.Popen(
+            ["digits", *arguments],
+            env=self.environment,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
         self.addCleanup(program.communicate)
         self.addCleanup(program.kill)
         return program
@@ -68,14 +79,21 @@ class Bucket(unittest.TestCase):
         def hold(request: Request) -> None:
             """Holds the first requests for chunks until there are several at once and the training has advanced."""
             method = request.method
-            if method not in held or "/files/" not in request.target or int(request.headers.get("content-length", 0)) in range(1, 50_000):
+            if (
+                method not in held
+                or "/files/" not in request.target
+                or int(request.headers.get("content-length", 0)) in range(1, 50_000)
+            ):
                 return
             with lock:
                 held[method] += 1
                 most[method] = max(most[method], held[method])
             begin = step()
             with contextlib.suppress(AssertionError):
-                wait_until(lambda: trained[method] or (most[method] >= 4 and step() > begin + 100 / SLOWDOWN), timeout=25)
+                wait_until(
+                    lambda: trained[method] or (most[method] >= 4 and step() > begin + 100 / SLOWDOWN),
+                    timeout=25,
+                )
                 trained[method] = True
             with lock:
                 held[method] -= 1
@@ -83,7 +101,12 @@ class Bucket(unittest.TestCase):
         self.store.intercept = hold
         (self.directory / "steps").touch()
         options = "ranks=1 dir=s3://runs/slow size=4000000 noisy steps=1000000 until_stop"
-        program = subprocess.Popen(["health_probe", "train", options], env=self.environment, cwd=self.directory, stdout=subprocess.DEVNULL)
+        program = subprocess.Popen(
+            ["health_probe", "train", options],
+            env=self.environment,
+            cwd=self.directory,
+            stdout=subprocess.DEVNULL,
+        )
         self.addCleanup(program.kill)
         wait_until(lambda: all(trained.values()) or program.poll() is not None, lambda: str((most, trained)))
         (self.directory / "stop").touch()
@@ -95,7 +118,9 @@ class Bucket(unittest.TestCase):
             done = self.digits("--steps", steps, "--checkpoint", "s3://runs/a/../b/./c")
             self.assertEqual(done.returncode, 0, done.stderr)
         self.assertGreater(self.checkpoints("a/../b/./c"), 0)
-        self.assertEqual([name for name in set(self.store.objects()) - earlier if not name.startswith("a/../b/./c/")], [])
+        self.assertEqual(
+            [name for name in set(self.store.objects()) - earlier if not name.startswith("a/../b/./c/")], []
+        )
         self.assertEqual(self.store.refused, [])
 
     def test_a_resumed_training_checks_at_once_that_it_can_write(self) -> None:
@@ -126,7 +151,9 @@ class Bucket(unittest.TestCase):
     def test_names_survive_lost_responses_and_foreign_keys(self) -> None:
         def bind() -> str:
             arguments = ["trainee", "bind=s3://runs/names"]
-            return subprocess.run(arguments, env=self.environment, capture_output=True, text=True, check=False, timeout=200).stdout
+            return subprocess.run(
+                arguments, env=self.environment, capture_output=True, text=True, check=False, timeout=200
+            ).stdout
 
         self.store.send("PUT", "/runs/names/names/some/100%25sure", b"foreign", {})
         self.store.loses_responses = True
@@ -134,9 +161,14 @@ class Bucket(unittest.TestCase):
         self.assertIn("modified concurrently", bind())
 
     def test_errors_name_their_cause(self) -> None:
-        self.assertIn("AWS_ACCESS_KEY_ID", self.digits("--checkpoint", "s3://runs/x", AWS_ACCESS_KEY_ID="").stderr)
+        self.assertIn(
+            "AWS_ACCESS_KEY_ID", self.digits("--checkpoint", "s3://runs/x", AWS_ACCESS_KEY_ID="").stderr
+        )
         self.assertIn("bucket none not found", self.digits("--checkpoint", "s3://none/x").stderr)
-        self.assertIn("the signature is wrong", self.digits("--checkpoint", "s3://runs/x", AWS_SECRET_ACCESS_KEY="no").stderr)
+        self.assertIn(
+            "the signature is wrong",
+            self.digits("--checkpoint", "s3://runs/x", AWS_SECRET_ACCESS_KEY="no").stderr,
+        )
         listed = troupe("checkpoint", "list", "s3://runs/mistyped", status=1, env=self.environment)
         self.assertIn("s3://runs/mistyped contains no checkpoint", listed.stderr)
 
@@ -173,7 +205,14 @@ class Access(unittest.TestCase):
         return str(path)
 
     def run_program(self, *arguments: str, **variables: str) -> str:
-        done = subprocess.run(arguments, env=self.environment | variables, capture_output=True, text=True, check=False, timeout=200)
+        done = subprocess.run(
+            arguments,
+            env=self.environment | variables,
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=200,
+        )
         output = done.stdout + done.stderr
         self.assertNotIn(SECRET, output)
         return output
@@ -209,7 +248,9 @@ class Access(unittest.TestCase):
         self.expire("old", "HEAD", {".aws/credentials": profile("new")})  # This response has no error code.
         self.assert_binds(AWS_PROFILE="work", AWS_CONFIG_FILE=config, AWS_REGION="")
         self.assertEqual(self.keys_used(), ["old", "new"])
-        self.assertEqual({request.headers["x-amz-security-token"] for request in self.store.requests}, {"t0ken"})
+        self.assertEqual(
+            {request.headers["x-amz-security-token"] for request in self.store.requests}, {"t0ken"}
+        )
 
     def test_an_expired_token_in_the_environment_is_reported(self) -> None:
         self.expire(KEY, "GET")
@@ -224,7 +265,14 @@ class Access(unittest.TestCase):
 
     def test_a_credential_process_runs_again_when_its_token_expires(self) -> None:
         def output(key: str) -> str:
-            return json.dumps({"Version": 1, "AccessKeyId": key, "SecretAccessKey": SECRET, "Expiration": "2100-01-01T00:00:00+00:00"})
+            return json.dumps(
+                {
+                    "Version": 1,
+                    "AccessKeyId": key,
+                    "SecretAccessKey": SECRET,
+                    "Expiration": "2100-01-01T00:00:00+00:00",
+                }
+            )
 
         keys = self.write("my keys", output("old"))
         self.write(".aws/config", f'[default]\ncredential_process = cat "{keys}"\n')
@@ -233,11 +281,17 @@ class Access(unittest.TestCase):
         self.assertEqual(self.keys_used(), ["old", "new"])
 
     def test_a_failing_credential_process_leaks_nothing(self) -> None:
-        self.write(".aws/config", f"[default]\ncredential_process = sh -c 'echo {SECRET}; echo {SECRET} >&2; exit 4'\n")
+        self.write(
+            ".aws/config",
+            f"[default]\ncredential_process = sh -c 'echo {SECRET}; echo {SECRET} >&2; exit 4'\n",
+        )
         self.assertIn('credential_process in profile "default" failed: sh exited with status 4', self.bind())
 
     def test_web_identity_uses_the_rotated_token(self) -> None:
-        variables = {"AWS_WEB_IDENTITY_TOKEN_FILE": self.write("jwt", "first+/=\n"), "AWS_ROLE_ARN": "arn:aws:iam::1:role/train"}
+        variables = {
+            "AWS_WEB_IDENTITY_TOKEN_FILE": self.write("jwt", "first+/=\n"),
+            "AWS_ROLE_ARN": "arn:aws:iam::1:role/train",
+        }
         self.expire("sts1", "PUT", {"jwt": "second"})
         self.assert_binds(**variables)
         self.assertEqual(self.keys_used(), ["sts1", "sts2"])
@@ -257,8 +311,15 @@ class Access(unittest.TestCase):
 
     def test_all_checkpoints_of_a_process_share_credentials(self) -> None:
         arguments = ["digits", "--steps", "20", "--checkpoint", "s3://runs/shared"]
-        self.assertIn("digits: ok", self.run_program(*arguments, AWS_CONTAINER_CREDENTIALS_FULL_URI=self.sources.url + "/container"))
-        opened = [request for request in self.store.requests if request.method == "GET" and request.target.endswith("/format")]
+        self.assertIn(
+            "digits: ok",
+            self.run_program(*arguments, AWS_CONTAINER_CREDENTIALS_FULL_URI=self.sources.url + "/container"),
+        )
+        opened = [
+            request
+            for request in self.store.requests
+            if request.method == "GET" and request.target.endswith("/format")
+        ]
         self.assertLess(len(self.sources.proofs), len(opened))
 
     def test_the_instance_role_needs_the_opt_in(self) -> None:
@@ -279,11 +340,15 @@ class Access(unittest.TestCase):
         self.assert_binds(AWS_REGION="", **self.keys)
         self.assertEqual([request.scope()[2] for request in self.store.requests].count("us-east-1"), 1)
         self.store.intercept = lambda _: redirect
-        self.assertIn(f"in the region {REGION}, not us-east-1; check AWS_REGION", self.bind(AWS_REGION="", **self.keys))
+        self.assertIn(
+            f"in the region {REGION}, not us-east-1; check AWS_REGION", self.bind(AWS_REGION="", **self.keys)
+        )
 
     def test_transient_errors_are_retried_up_to_the_limit(self) -> None:
         failures = [error(400, "RequestTimeout"), error(503, "SlowDown")]
-        self.store.intercept = lambda request: failures.pop() if failures and request.method == "PUT" else None
+        self.store.intercept = lambda request: (
+            failures.pop() if failures and request.method == "PUT" else None
+        )
         self.assert_binds(**self.keys)
         self.assertEqual(failures, [])
         self.store.requests.clear()
@@ -292,12 +357,18 @@ class Access(unittest.TestCase):
         self.assertEqual(len(self.store.requests), 2)
 
     def test_a_conditional_write_needs_an_etag(self) -> None:
-        self.store.intercept = lambda request: (200, {}, b"") if request.target.endswith("/names/some/name") else None
+        self.store.intercept = lambda request: (
+            (200, {}, b"") if request.target.endswith("/names/some/name") else None
+        )
         self.assertIn("the store returned no ETag", self.bind(**self.keys))
 
     def test_an_empty_page_does_not_end_a_listing(self) -> None:
         def page(truncated: str, rest: str) -> Response:
-            return 200, {}, f"<ListBucketResult><IsTruncated>{truncated}</IsTruncated>{rest}</ListBucketResult>".encode()
+            return (
+                200,
+                {},
+                f"<ListBucketResult><IsTruncated>{truncated}</IsTruncated>{rest}</ListBucketResult>".encode(),
+            )
 
         def intercept(request: Request) -> Response | None:
             fields = dict(urllib.parse.parse_qsl(request.target.partition("?")[2]))

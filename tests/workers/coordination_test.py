@@ -4,7 +4,16 @@ import unittest
 
 from worker_case import WorkerCase
 
-CASES = ("fair_waits", "promises", "concurrency_groups", "start_hook", "broadcasts", "queue_basics", "queue_loses_nothing", "semaphore_basics")
+CASES = (
+    "fair_waits",
+    "promises",
+    "concurrency_groups",
+    "start_hook",
+    "broadcasts",
+    "queue_basics",
+    "queue_loses_nothing",
+    "semaphore_basics",
+)
 
 
 class Coordination(WorkerCase):

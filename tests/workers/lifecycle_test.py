@@ -17,7 +17,12 @@ class Lifecycle(WorkerCase):
 
     @unittest.skipIf(os.environ.get("TROUPE_SANITIZE"), "the sanitizer handles these signals")
     def test_a_crash_names_the_method_and_its_stack(self) -> None:
-        faults = {"null": signal.SIGSEGV, "call": signal.SIGSEGV, "overflow": signal.SIGSEGV, "bus": signal.SIGBUS}
+        faults = {
+            "null": signal.SIGSEGV,
+            "call": signal.SIGSEGV,
+            "overflow": signal.SIGSEGV,
+            "bus": signal.SIGBUS,
+        }
         faults |= {"abort": signal.SIGABRT, "terminate": signal.SIGABRT, "heap": signal.SIGABRT}
         faults |= {"arithmetic": signal.SIGFPE, "instruction": signal.SIGILL}
         for how, number in faults.items():
@@ -30,7 +35,10 @@ class Lifecycle(WorkerCase):
                 self.assertIn(f" {function}(", log)
                 self.assertEqual("the last words" in error, how == "terminate")
         self.assertRegex(self.run_case("crash", "thread"), r"(?s)outside of any method.*frame: cause_fault")
-        self.assertRegex(self.run_case("crash_in_task", "null"), r"(?s)SIGSEGV .*in the function crash_in_task.*frame: cause_fault")
+        self.assertRegex(
+            self.run_case("crash_in_task", "null"),
+            r"(?s)SIGSEGV .*in the function crash_in_task.*frame: cause_fault",
+        )
 
     def test_the_programs_signal_handler_stays(self) -> None:
         self.assertIn("status 42", self.run_case("crash", "abort", TEST_OWN_HANDLER="1"))

@@ -19,7 +19,10 @@ class ThreadSanitizer(WorkerCase):
 
     def test_the_programs_races_are_reported(self) -> None:
         self.assertRegex(self.run_case("race_with_thread"), "data race .* in Store::race_on_member")
-        self.assertRegex(self.run_case("race_between_actors", status=66, TEST_IN_PROCESS="1"), r"data race .* in Store::race\(")
+        self.assertRegex(
+            self.run_case("race_between_actors", status=66, TEST_IN_PROCESS="1"),
+            r"data race .* in Store::race\(",
+        )
 
 
 class AddressSanitizer(WorkerCase):
@@ -32,7 +35,9 @@ class AddressSanitizer(WorkerCase):
     def test_the_error_quotes_the_report(self) -> None:
         self.run_case("use_after_free")
         error = (self.work / "error").read_text()
-        self.assertRegex(error, r"(?s)heap-use-after-free.*#0 \S+ in Store::use_after_free.*freed by.*SUMMARY")
+        self.assertRegex(
+            error, r"(?s)heap-use-after-free.*#0 \S+ in Store::use_after_free.*freed by.*SUMMARY"
+        )
         self.assertNotIn("Shadow byte", error)
 
     def test_only_the_programs_leaks_are_reported(self) -> None:

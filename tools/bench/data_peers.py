@@ -45,13 +45,17 @@ def rows_of(table: Any, tokenizer: Path) -> dict[str, Any]:
 
 
 def pipeline(text: Path, tokenizer: Path) -> float:
-    os.environ.update(TOKENIZERS_PARALLELISM="false", RAY_USAGE_STATS_ENABLED="0", PYTHONPATH=str(Path(__file__).parent))
+    os.environ.update(
+        TOKENIZERS_PARALLELISM="false", RAY_USAGE_STATS_ENABLED="0", PYTHONPATH=str(Path(__file__).parent)
+    )
     import data_peers  # Workers import the module by name, and so keep their tokenizer.
 
     ray = importlib.import_module("ray")  # mypy would mistake the directory beside this file for the package.
 
     def run(files: list[str]) -> None:
-        rows = ray.data.read_text(files).map_batches(data_peers.rows_of, fn_args=[tokenizer], batch_format="pyarrow", batch_size=8192)
+        rows = ray.data.read_text(files).map_batches(
+            data_peers.rows_of, fn_args=[tokenizer], batch_format="pyarrow", batch_size=8192
+        )
         for _ in rows.iter_batches(batch_size=32):
             pass
 
@@ -60,7 +64,13 @@ def pipeline(text: Path, tokenizer: Path) -> float:
         files = [f"{directory}/{i}.txt" for i in range(-(-ALL // size))]
         for file in files:
             Path(file).symlink_to(text.resolve())
-        ray.init(address="local", include_dashboard=False, logging_level="ERROR", _node_ip_address="127.0.0.1", _temp_dir=directory)
+        ray.init(
+            address="local",
+            include_dashboard=False,
+            logging_level="ERROR",
+            _node_ip_address="127.0.0.1",
+            _temp_dir=directory,
+        )
         run(files[:2])  # This starts the workers before the measurement.
         begin = time.monotonic()
         run(files)

@@ -22,7 +22,9 @@ package = importlib.import_module
 def read_shards(directory: Path) -> Any:
     datasets = package("datasets")
     datasets.disable_progress_bars()
-    return datasets.Dataset.from_parquet(sorted(map(str, directory.glob("shards/*"))), cache_dir=str(directory / "cache"), num_proc=2)
+    return datasets.Dataset.from_parquet(
+        sorted(map(str, directory.glob("shards/*"))), cache_dir=str(directory / "cache"), num_proc=2
+    )
 
 
 def tokenize_and_pack(batch: dict[str, list[Any]], tokenizer: Any, length: int) -> dict[str, list[list[int]]]:
@@ -34,9 +36,18 @@ def tokenize_and_pack(batch: dict[str, list[Any]], tokenizer: Any, length: int) 
 def pack(directory: Path, model: str, length: str, min_score: str) -> tuple[float, int]:
     """Counts the tokens."""
     compute, _ = package("pyarrow.compute"), package("datasets")
-    encode = functools.partial(tokenize_and_pack, tokenizer=package("transformers").AutoTokenizer.from_pretrained(model), length=int(length))
+    encode = functools.partial(
+        tokenize_and_pack,
+        tokenizer=package("transformers").AutoTokenizer.from_pretrained(model),
+        length=int(length),
+    )
     began = time.monotonic()
-    rows = read_shards(directory).filter(lambda scores: [score >= int(min_score) for score in scores], input_columns="score", batched=True, num_proc=2)
+    rows = read_shards(directory).filter(
+        lambda scores: [score >= int(min_score) for score in scores],
+        input_columns="score",
+        batched=True,
+        num_proc=2,
+    )
     rows = rows.map(encode, batched=True, num_proc=2, remove_columns=rows.column_names)
     return time.monotonic() - began, compute.sum(compute.list_value_length(rows.data["input_ids"])).as_py()
 
@@ -45,13 +56,22 @@ def chat(directory: Path, model: str, length: str) -> tuple[float, int]:
     """Runs SFTTrainer's preparation without a model, and counts the tokens in the loss."""
     trl, compute = package("trl"), package("pyarrow.compute")
     tokenizer = package("transformers").AutoTokenizer.from_pretrained(model)
-    config = trl.SFTConfig(str(directory / "run"), max_length=int(length), assistant_only_loss=True, dataset_num_proc=2, use_cpu=True, bf16=False)
+    config = trl.SFTConfig(
+        str(directory / "run"),
+        max_length=int(length),
+        assistant_only_loss=True,
+        dataset_num_proc=2,
+        use_cpu=True,
+        bf16=False,
+    )
     template = package("trl.chat_template_utils").get_training_chat_template(tokenizer)
     trainer = types.SimpleNamespace(_tokenizer=tokenizer, chat_template=template, completion_only_loss=False)
     prepare = trl.SFTTrainer._prepare_dataset
     began = time.monotonic()
     rows = prepare(trainer, read_shards(directory), tokenizer, config, False, None, "train")
-    return time.monotonic() - began, compute.sum(compute.not_equal(compute.list_flatten(rows.data["labels"]), -100)).as_py()
+    return time.monotonic() - began, compute.sum(
+        compute.not_equal(compute.list_flatten(rows.data["labels"]), -100)
+    ).as_py()
 
 
 @contextlib.contextmanager
@@ -76,7 +96,9 @@ def shuffle(directory: Path, framework: str, store_bytes: str) -> tuple[float, i
     """Counts the records."""
     with data_api(framework, directory, store_bytes) as data:
         began = time.monotonic()
-        data.read_parquet(str(directory / "shards")).random_shuffle(seed=0).write_parquet(str(directory / "shuffled"))
+        data.read_parquet(str(directory / "shards")).random_shuffle(seed=0).write_parquet(
+            str(directory / "shuffled")
+        )
         return time.monotonic() - began, count_rows(directory / "shuffled")
 
 
@@ -91,7 +113,9 @@ def images(directory: Path, framework: str, store_bytes: str) -> tuple[float, in
         began = time.monotonic()
         photos = data.read_images(str(directory / "shards"), size=(224, 224), mode="RGB")
         # An actor that reserved a CPU would leave only one for decoding.
-        photos.map_batches(Brightness, compute=data.ActorPoolStrategy(size=1), batch_size=32, num_cpus=0).write_parquet(str(directory / f"labels of {framework}"))
+        photos.map_batches(
+            Brightness, compute=data.ActorPoolStrategy(size=1), batch_size=32, num_cpus=0
+        ).write_parquet(str(directory / f"labels of {framework}"))
         return time.monotonic() - began, count_rows(directory / f"labels of {framework}")
 
 
@@ -100,17 +124,26 @@ def batches(directory: Path, framework: str, store_bytes: str) -> tuple[float, i
     package("torch")
     with data_api(framework, directory, store_bytes) as data:
         began = time.monotonic()
-        rows = sum(batch["embedding"].shape[0] for batch in data.read_parquet(str(directory / "shards")).iter_torch_batches(batch_size=256))
+        rows = sum(
+            batch["embedding"].shape[0]
+            for batch in data.read_parquet(str(directory / "shards")).iter_torch_batches(batch_size=256)
+        )
         return time.monotonic() - began, rows
 
 
 def driver_memory(directory: Path, framework: str, store_bytes: str) -> tuple[float, int]:
     """Counts the KiB of this process's peak memory in a shuffle."""
     seconds, _ = shuffle(directory, framework, store_bytes)
-    return seconds, next(int(line.split()[1]) for line in Path("/proc/self/status").read_text().splitlines() if line.startswith("VmHWM:"))
+    return seconds, next(
+        int(line.split()[1])
+        for line in Path("/proc/self/status").read_text().splitlines()
+        if line.startswith("VmHWM:")
+    )
 
 
 if __name__ == "__main__":
     os.environ["TOKENIZERS_PARALLELISM"] = "false"
-    programs: Any = {program.__name__: program for program in (pack, chat, shuffle, images, batches, driver_memory)}
+    programs: Any = {
+        program.__name__: program for program in (pack, chat, shuffle, images, batches, driver_memory)
+    }
     print("result", *programs[sys.argv[1]](Path(sys.argv[2]), *sys.argv[3:]), flush=True)

@@ -50,11 +50,19 @@ class Response:
         self.request, self.writer, self.fake = request, writer, request.get("fake", {})
         self.head = {"id": "fake", "created": 1, "model": "internal", "pid": os.getpid()}
         count = request.get("max_tokens", 3)
-        self.usage = {"prompt_tokens": 10, "completion_tokens": count, "total_tokens": 10 + count, "prompt_tokens_details": {"cached_tokens": 4}}
+        self.usage = {
+            "prompt_tokens": 10,
+            "completion_tokens": count,
+            "total_tokens": 10 + count,
+            "prompt_tokens_details": {"cached_tokens": 4},
+        }
 
     def send_json(self, status: int, body: Any) -> None:
         data = json.dumps(body).encode()
-        self.writer.write(b"HTTP/1.1 %d X\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s" % (status, len(data), data))
+        self.writer.write(
+            b"HTTP/1.1 %d X\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s"
+            % (status, len(data), data)
+        )
 
     async def send_event(self, data: Json | str) -> None:
         event = f"data: {data if isinstance(data, str) else json.dumps({**self.head, **data})}\n\n".encode()
@@ -62,10 +70,16 @@ class Response:
         await self.writer.drain()
 
     async def stream(self) -> None:
-        self.writer.write(b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: chunked\r\n\r\n")
-        await self.send_event({"choices": [{"index": 0, "delta": {"role": "assistant"}, "finish_reason": None}]})
+        self.writer.write(
+            b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: chunked\r\n\r\n"
+        )
+        await self.send_event(
+            {"choices": [{"index": 0, "delta": {"role": "assistant"}, "finish_reason": None}]}
+        )
         async for token in tokens(self.request):
-            await self.send_event({"choices": [{"index": 0, "delta": {"content": token}, "finish_reason": None}]})
+            await self.send_event(
+                {"choices": [{"index": 0, "delta": {"content": token}, "finish_reason": None}]}
+            )
         if self.fake.get("end") == "error":
             await self.send_event({"error": {"message": "out of memory", "code": 500}})
         elif self.fake.get("end") != "cut":
@@ -89,9 +103,22 @@ class Response:
         elif self.request.get("stream"):
             await self.stream()
         else:
-            message = {"role": "assistant", "content": "".join([token async for token in tokens(self.request)])}
+            message = {
+                "role": "assistant",
+                "content": "".join([token async for token in tokens(self.request)]),
+            }
             choice = {"index": 0, "message": message, "finish_reason": "length"}
-            self.send_json(200, {**self.head, "choices": [choice], "usage": self.usage, "request": self.request, "argv": sys.argv[1:], "gpus": os.environ.get("CUDA_VISIBLE_DEVICES")})
+            self.send_json(
+                200,
+                {
+                    **self.head,
+                    "choices": [choice],
+                    "usage": self.usage,
+                    "request": self.request,
+                    "argv": sys.argv[1:],
+                    "gpus": os.environ.get("CUDA_VISIBLE_DEVICES"),
+                },
+            )
 
 
 def log(options: argparse.Namespace, event: str, request: Json) -> None:
@@ -100,18 +127,25 @@ def log(options: argparse.Namespace, event: str, request: Json) -> None:
             file.write(json.dumps({"event": event, "pid": os.getpid(), "user": request.get("user")}) + "\n")
 
 
-async def serve(options: argparse.Namespace, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def serve(
+    options: argparse.Namespace, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+) -> None:
     with contextlib.closing(writer), contextlib.suppress(ConnectionError, asyncio.IncompleteReadError):
         length = re.search(rb"(?i)\r\ncontent-length: (\d+)", await reader.readuntil(b"\r\n\r\n"))
         if not length:
-            Response({}, writer).send_json(503 if options.healthy_if and not options.healthy_if.exists() else 200, {})
+            Response({}, writer).send_json(
+                503 if options.healthy_if and not options.healthy_if.exists() else 200, {}
+            )
             return
         body = await reader.readexactly(int(length[1]))
         request = {"form": body.decode()} if body.startswith(b"--") else json.loads(body)
         if options.broken:
             request["fake"] = {"status": 500, "body": {"detail": "this version is broken"}}
         log(options, "started", request)
-        sending, disconnect = asyncio.ensure_future(Response(request, writer).send()), asyncio.ensure_future(reader.read())
+        sending, disconnect = (
+            asyncio.ensure_future(Response(request, writer).send()),
+            asyncio.ensure_future(reader.read()),
+        )
         await asyncio.wait([sending, disconnect], return_when=asyncio.FIRST_COMPLETED)
         log(options, "finished" if sending.done() and not sending.exception() else "canceled", request)
         sending.cancel()
@@ -124,10 +158,14 @@ async def main() -> None:
     parser.add_argument("--host", default="127.0.0.1")
     parser.add_argument("--port", type=int, required=True)
     parser.add_argument("--log", type=Path, help="file that gets a JSON line for each event")
-    parser.add_argument("--healthy-if", type=Path, help="file that must exist for the health check to succeed")
+    parser.add_argument(
+        "--healthy-if", type=Path, help="file that must exist for the health check to succeed"
+    )
     parser.add_argument("--broken", action="store_true", help="fail all requests")
     options, _ = parser.parse_known_args()
-    server = await asyncio.start_server(functools.partial(serve, options), options.host, options.port, backlog=4096)
+    server = await asyncio.start_server(
+        functools.partial(serve, options), options.host, options.port, backlog=4096
+    )
     log(options, "listening", {})
     await server.serve_forever()
 

@@ -14,7 +14,9 @@ import transformers
 name, path = sys.argv[1:3]
 length, batch_size, steps = map(int, sys.argv[3:])
 tokenizer = transformers.AutoTokenizer.from_pretrained(name)
-rows = tokenizer(Path(path).read_text().splitlines()[:batch_size], truncation=True, max_length=length, return_tensors="pt")["input_ids"]
+rows = tokenizer(
+    Path(path).read_text().splitlines()[:batch_size], truncation=True, max_length=length, return_tensors="pt"
+)["input_ids"]
 model = transformers.AutoModelForCausalLM.from_pretrained(name, dtype=torch.float32, use_cache=False)
 model = peft.get_peft_model(model, peft.LoraConfig(r=8, lora_alpha=16, target_modules="all-linear")).train()
 trainable = [parameter for parameter in model.parameters() if parameter.requires_grad]

@@ -36,7 +36,9 @@ class Troupe:
 
         def start(words: list[str], ready_text: str) -> None:
             log = root / f"{words[0]}.log"
-            stack.enter_context(daemon([program, *words], self.environment, log, lambda: ready_text in log.read_text()))
+            stack.enter_context(
+                daemon([program, *words], self.environment, log, lambda: ready_text in log.read_text())
+            )
 
         start(["head", "--heartbeat-timeout", "30s"], "head: listening on")
         start(["node", "--cpus", str(SLOTS), "--object-memory", "16MiB"], "node: joined")
@@ -96,7 +98,9 @@ def start_milliseconds(directory: Path, run_script: Callable[[str], object]) -> 
 
 
 def troupe_start(troupe: Troupe) -> Measurement:
-    return lambda: start_milliseconds(troupe.root, lambda script: troupe.job("wait", troupe.submit("--", "sh", "-c", script)))
+    return lambda: start_milliseconds(
+        troupe.root, lambda script: troupe.job("wait", troupe.submit("--", "sh", "-c", script))
+    )
 
 
 def slurm_start(slurm: Slurm) -> Measurement:
@@ -111,7 +115,9 @@ def listing_seconds(list_jobs: Callable[[], str]) -> float:
     begin = time.monotonic()
     table = list_jobs()
     seconds = time.monotonic() - begin
-    expect_count("rows", table.count("\n"), MANY_JOBS + 2)  # The others are the header and the job that fills the node.
+    expect_count(
+        "rows", table.count("\n"), MANY_JOBS + 2
+    )  # The others are the header and the job that fills the node.
     return seconds
 
 
@@ -138,7 +144,14 @@ def troupe_wait(troupe: Troupe) -> Measurement:
     def measure() -> float:
         begin = time.monotonic()
         command = [troupe.program, "job", "wait", *ids]
-        done = subprocess.run(command, env=troupe.environment, capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
+        done = subprocess.run(
+            command,
+            env=troupe.environment,
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=TIMEOUT_SECONDS,
+        )
         seconds = time.monotonic() - begin
         # The exit status is nonzero for stopped jobs, so only the report tells a result from an error.
         if "stopped" not in done.stdout + done.stderr:
@@ -158,10 +171,25 @@ class Case:
 
 
 CASES = {
-    "job_throughput": Case("1/s", "2,000 jobs of /bin/true as one array; floor: Slurm, for at most 60s", troupe_throughput, slurm_throughput, 3),
-    "job_start": Case("ms", "from `job submit` to the start of the command on an idle node; floor: sbatch", troupe_start, slurm_start),
-    "job_list": Case("s", "`job list --array` with 20,000 waiting jobs; floor: squeue --array", troupe_list, slurm_list),
-    "job_wait": Case("s", "`job wait` with the IDs of 20,000 finished jobs; Slurm has no such command", troupe_wait, None),
+    "job_throughput": Case(
+        "1/s",
+        "2,000 jobs of /bin/true as one array; floor: Slurm, for at most 60s",
+        troupe_throughput,
+        slurm_throughput,
+        3,
+    ),
+    "job_start": Case(
+        "ms",
+        "from `job submit` to the start of the command on an idle node; floor: sbatch",
+        troupe_start,
+        slurm_start,
+    ),
+    "job_list": Case(
+        "s", "`job list --array` with 20,000 waiting jobs; floor: squeue --array", troupe_list, slurm_list
+    ),
+    "job_wait": Case(
+        "s", "`job wait` with the IDs of 20,000 finished jobs; Slurm has no such command", troupe_wait, None
+    ),
 }
 
 
@@ -171,7 +199,11 @@ def run_case(name: str, runs: int, program: str) -> tuple[list[float], list[floa
     values: list[float] = []
     floors: list[float] = []
     with contextlib.ExitStack() as stack:
-        root = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="troupe-bench-", ignore_cleanup_errors=True)))
+        root = Path(
+            stack.enter_context(
+                tempfile.TemporaryDirectory(prefix="troupe-bench-", ignore_cleanup_errors=True)
+            )
+        )
         root.chmod(0o755)
         floor = None
         if case.floor and (reason := why_unavailable()):

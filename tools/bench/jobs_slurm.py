@@ -51,14 +51,20 @@ def wait_until(condition: Callable[[], bool], what: str) -> None:
 
 
 @contextlib.contextmanager
-def daemon(command: list[str], environment: dict[str, str], log: Path, is_ready: Callable[[], bool]) -> Iterator[None]:
+def daemon(
+    command: list[str], environment: dict[str, str], log: Path, is_ready: Callable[[], bool]
+) -> Iterator[None]:
     """Runs a process from the time it is ready until the end of the context."""
     with log.open("wb") as output:
-        process = subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+        process = subprocess.Popen(
+            command, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output
+        )
     try:
         wait_until(lambda: process.poll() is not None or is_ready(), f"{command[0]} to start")
         if process.poll() is not None:
-            raise BenchmarkError(f"{' '.join(command)} exited with status {process.returncode}:\n{log.read_text()[-2000:]}")
+            raise BenchmarkError(
+                f"{' '.join(command)} exited with status {process.returncode}:\n{log.read_text()[-2000:]}"
+            )
         yield
     finally:
         process.terminate()
@@ -70,9 +76,19 @@ def daemon(command: list[str], environment: dict[str, str], log: Path, is_ready:
 
 
 def output_of(command: list[str], environment: dict[str, str], directory: Path) -> str:
-    done = subprocess.run(command, env=environment, cwd=directory, capture_output=True, text=True, check=False, timeout=TIMEOUT_SECONDS)
+    done = subprocess.run(
+        command,
+        env=environment,
+        cwd=directory,
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=TIMEOUT_SECONDS,
+    )
     if done.returncode != 0:
-        raise BenchmarkError(f"{' '.join(command[:8])} exited with status {done.returncode}: {done.stderr[-2000:]}")
+        raise BenchmarkError(
+            f"{' '.join(command[:8])} exited with status {done.returncode}: {done.stderr[-2000:]}"
+        )
     return done.stdout
 
 
@@ -92,13 +108,21 @@ class Slurm:
 
     def __init__(self, stack: contextlib.ExitStack, root: Path, cpus: int) -> None:
         self.root = root
-        inherited = {name: value for name, value in os.environ.items() if not name.startswith(("SLURM_", "SBATCH_", "SQUEUE_", "SCANCEL_"))}
+        inherited = {
+            name: value
+            for name, value in os.environ.items()
+            if not name.startswith(("SLURM_", "SBATCH_", "SQUEUE_", "SCANCEL_"))
+        }
         self.environment = inherited | {"SLURM_CONF": str(root / "slurm.conf")}
         for directory in (root, root / "state", root / "spool"):
             directory.mkdir(mode=0o755)
         controller_port, node_port = two_free_ports()
         host = socket.gethostname().split(".")[0]
-        (root / "slurm.conf").write_text(CONFIGURATION.format(root=root, host=host, controller_port=controller_port, node_port=node_port, cpus=cpus))
+        (root / "slurm.conf").write_text(
+            CONFIGURATION.format(
+                root=root, host=host, controller_port=controller_port, node_port=node_port, cpus=cpus
+            )
+        )
         (root / "munge.key").touch(mode=0o600)
         (root / "munge.key").write_bytes(os.urandom(1024))
 
@@ -108,7 +132,10 @@ class Slurm:
         files = [f"--{kind}-file={root}/munge.{kind}" for kind in ("key", "pid", "seed")]
         start(["munged", "--foreground", f"--socket={root}/munge.sock", *files], (root / "munge.sock").exists)
         start(["slurmctld", "-D"], (root / "slurmctld.pid").exists)
-        start(["slurmd", "-D", "-N", "n1"], lambda: self.run("sinfo", "--noheader", "--format=%t").strip() == "idle")
+        start(
+            ["slurmd", "-D", "-N", "n1"],
+            lambda: self.run("sinfo", "--noheader", "--format=%t").strip() == "idle",
+        )
         stack.callback(self.clear)
 
     def run(self, *command: str) -> str:
@@ -118,7 +145,9 @@ class Slurm:
         self.run("sbatch", "--output=/dev/null", *options, f"--wrap={script}")
 
     def count(self, states: str = "PENDING,CONFIGURING,RUNNING,COMPLETING") -> int:
-        return len(self.run("squeue", "--noheader", "--array", "--format=%i", f"--states={states}").splitlines())
+        return len(
+            self.run("squeue", "--noheader", "--array", "--format=%i", f"--states={states}").splitlines()
+        )
 
     def wait_until_idle(self) -> None:
         wait_until(lambda: self.count() == 0, "Slurm's jobs to end")

@@ -19,7 +19,9 @@ class Completion:
     usage: Json = dataclasses.field(default_factory=dict)
 
 
-async def read_completion(reader: asyncio.StreamReader, begin: float, on_first_token: Callable[[], None]) -> Completion:
+async def read_completion(
+    reader: asyncio.StreamReader, begin: float, on_first_token: Callable[[], None]
+) -> Completion:
     if b" 200 " not in (head := await reader.readuntil(b"\r\n\r\n")):
         raise BenchmarkError(f"a request failed: {head.decode()}{(await reader.read(1000)).decode()}")
     completion, unread = Completion(), b""
@@ -37,14 +39,26 @@ async def read_completion(reader: asyncio.StreamReader, begin: float, on_first_t
     return completion
 
 
-async def chat(port: int, messages: list[Json], on_first_token: Callable[[], None] = lambda: None, **fields: Any) -> Completion:
+async def chat(
+    port: int, messages: list[Json], on_first_token: Callable[[], None] = lambda: None, **fields: Any
+) -> Completion:
     """Streams one completion. The time to the first token excludes the client's own connection."""
-    request = {"model": "llm", "messages": messages, "stream": True, "stream_options": {"include_usage": True}, "temperature": 0, **fields}
+    request = {
+        "model": "llm",
+        "messages": messages,
+        "stream": True,
+        "stream_options": {"include_usage": True},
+        "temperature": 0,
+        **fields,
+    }
     body = json.dumps(request).encode()
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     try:
         begin = time.perf_counter()
-        writer.write(b"POST /v1/chat/completions HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+        writer.write(
+            b"POST /v1/chat/completions HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s"
+            % (len(body), body)
+        )
         return await asyncio.wait_for(read_completion(reader, begin, on_first_token), TIMEOUT_SECONDS)
     finally:
         writer.close()

@@ -17,15 +17,25 @@ def ray_environment(directory: str | Path) -> dict[str, str]:
     """Returns an environment in which Ray keeps its files in the directory, and stays on this machine."""
     # Without this file in its home, Ray queries the metadata addresses of cloud providers.
     Path(directory, "ray_bootstrap_config.yaml").write_text("{}\n")
-    quiet = {"RAY_AUTH_MODE": "disabled", "RAY_USAGE_STATS_ENABLED": "0", "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER": "0"}
-    return os.environ | quiet | {"HOME": str(directory), "RAY_TMPDIR": str(directory), "PYTHONUSERBASE": site.getuserbase()}
+    quiet = {
+        "RAY_AUTH_MODE": "disabled",
+        "RAY_USAGE_STATS_ENABLED": "0",
+        "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER": "0",
+    }
+    return (
+        os.environ
+        | quiet
+        | {"HOME": str(directory), "RAY_TMPDIR": str(directory), "PYTHONUSERBASE": site.getuserbase()}
+    )
 
 
 def python_path(troupe: str) -> str:
     """Returns a PYTHONPATH with the Python package of the build that has the troupe command."""
     packages = Path(troupe).parents[1] / "python"
     if not any(packages.glob("troupe/_native*.so")):
-        raise BenchmarkError(f"this case needs the Python package: cmake --build {packages.parent} --target troupe_python")
+        raise BenchmarkError(
+            f"this case needs the Python package: cmake --build {packages.parent} --target troupe_python"
+        )
     return os.pathsep.join(filter(None, (str(packages), os.environ.get("PYTHONPATH"))))
 
 
@@ -37,14 +47,20 @@ class LocalCluster:
         self._directory = tempfile.TemporaryDirectory()
         self._processes: list[Process] = []
         self.home = Path(self._directory.name)
-        self.environment = {name: value for name, value in os.environ.items() if not name.startswith("TROUPE_")}
+        self.environment = {
+            name: value for name, value in os.environ.items() if not name.startswith("TROUPE_")
+        }
         self.environment["TROUPE_HOME"] = str(self.home)
 
     def __enter__(self) -> "LocalCluster":
         return self
 
     def __exit__(self, *_: object) -> None:
-        heads = [process for process in self._processes if isinstance(process.args, list) and "head" in process.args]
+        heads = [
+            process
+            for process in self._processes
+            if isinstance(process.args, list) and "head" in process.args
+        ]
         for group in ([process for process in self._processes if process not in heads], heads):
             for process in group:
                 process.terminate()
@@ -58,7 +74,14 @@ class LocalCluster:
         """Starts a troupe command, and waits until it has printed `ready`."""
         log = self.home / f"{len(self._processes)}.log"
         with log.open("w") as output:
-            process = subprocess.Popen([self._troupe, *arguments], env=self.environment, cwd=self.home, stdout=output, stderr=output, text=True)
+            process = subprocess.Popen(
+                [self._troupe, *arguments],
+                env=self.environment,
+                cwd=self.home,
+                stdout=output,
+                stderr=output,
+                text=True,
+            )
         self._processes.append(process)
         deadline = time.monotonic() + 300
         while ready not in log.read_text():
@@ -70,13 +93,23 @@ class LocalCluster:
     def start_with_pipes(self, program: str, *arguments: str) -> Process:
         """Starts a program from the directory of the troupe command."""
         command = [str(Path(self._troupe).with_name(program)), *arguments]
-        self._processes.append(subprocess.Popen(command, env=self.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+        self._processes.append(
+            subprocess.Popen(
+                command, env=self.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+            )
+        )
         return self._processes[-1]
 
     def run(self, *arguments: str) -> str:
         """Runs a troupe command, and returns its output."""
         result = subprocess.run(
-            [self._troupe, *arguments], env=self.environment, cwd=self.home, capture_output=True, text=True, timeout=900, check=False
+            [self._troupe, *arguments],
+            env=self.environment,
+            cwd=self.home,
+            capture_output=True,
+            text=True,
+            timeout=900,
+            check=False,
         )
         if result.returncode != 0:
             raise BenchmarkError(f"troupe {arguments[0]} failed: {result.stdout}{result.stderr}")

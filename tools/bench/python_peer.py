@@ -44,7 +44,9 @@ def work_of(case: str) -> tuple[str, Any, int]:
     return "add", 1, IN_FLIGHT if case == "async" else 1
 
 
-def measure_calls(send: Callable[[Any], Any], get: Callable[[Any], Any], get_all: Callable[[list[Any]], Any], case: str) -> None:
+def measure_calls(
+    send: Callable[[Any], Any], get: Callable[[Any], Any], get_all: Callable[[list[Any]], Any], case: str
+) -> None:
     _, argument, in_flight = work_of(case)
     if in_flight == 1:
         print("result", rate(lambda: [get(send(argument)) is None for _ in range(100)], 100))
@@ -73,7 +75,12 @@ def measure_spawn(api: Any) -> None:
 
     timed_import = "import os, time; begin = time.perf_counter(); import torch; print(time.perf_counter() - begin, flush=True); os._exit(0)"
     floor = float(subprocess.check_output([sys.executable, "-c", timed_import]))
-    print("result", seconds_to_start(TORCH_ACTORS), sum(seconds_to_start(1) for _ in range(TORCH_ACTORS)) / TORCH_ACTORS, floor)
+    print(
+        "result",
+        seconds_to_start(TORCH_ACTORS),
+        sum(seconds_to_start(1) for _ in range(TORCH_ACTORS)) / TORCH_ACTORS,
+        floor,
+    )
 
 
 def run_monarch(case: str) -> None:
@@ -85,7 +92,12 @@ def run_monarch(case: str) -> None:
         echo = api.endpoint(Counter.echo)
 
     counter = api.this_host().spawn_procs(per_host={"cpus": 1}).spawn("counter", MonarchCounter)
-    measure_calls(getattr(counter, work_of(case)[0]).call_one, lambda future: future.get(), lambda futures: [one.get() for one in futures], case)
+    measure_calls(
+        getattr(counter, work_of(case)[0]).call_one,
+        lambda future: future.get(),
+        lambda futures: [one.get() for one in futures],
+        case,
+    )
 
 
 def run_xoscar(case: str) -> None:
@@ -107,7 +119,13 @@ def run_xoscar(case: str) -> None:
     if in_flight == 1:
         print("result", rate(lambda: loop.run_until_complete(one_by_one()), 100))
     else:
-        print("result", rate(lambda: loop.run_until_complete(asyncio.gather(*(send(argument) for _ in range(in_flight)))), in_flight))
+        print(
+            "result",
+            rate(
+                lambda: loop.run_until_complete(asyncio.gather(*(send(argument) for _ in range(in_flight)))),
+                in_flight,
+            ),
+        )
     loop.run_until_complete(pool.stop())
 
 
@@ -116,7 +134,11 @@ def main(framework: str, case: str) -> None:
         return (run_monarch if framework == "monarch" else run_xoscar)(case)
     begin = time.perf_counter()
     api = importlib.import_module(framework)
-    options = {"include_dashboard": False, "logging_level": "ERROR", "_node_ip_address": "127.0.0.1"} if framework == "ray" else {}
+    options = (
+        {"include_dashboard": False, "logging_level": "ERROR", "_node_ip_address": "127.0.0.1"}
+        if framework == "ray"
+        else {}
+    )
     api.init(address="local", num_cpus=len(os.sched_getaffinity(0)), **options)
     if case == "functions":
         function = api.remote(increment)
@@ -124,7 +146,9 @@ def main(framework: str, case: str) -> None:
     elif case == "spawn":
         measure_spawn(api)
     elif case == "to_cpp":
-        with subprocess.Popen(["troupe-bench-counter"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as program:
+        with subprocess.Popen(
+            ["troupe-bench-counter"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+        ) as program:
             floor = float(next(iter(program.stdout or ())))
             counter = api.find("counter")
             print("result", rate(lambda: [counter.add.remote(1).get() for _ in range(100)], 100), floor)

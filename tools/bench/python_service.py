@@ -10,7 +10,11 @@ from fastapi import FastAPI
 
 app = FastAPI()
 # Ray's fastest settings: no log line for each request, and no limit that the load reaches.
-OPTIONS: dict[str, Any] = {"max_ongoing_requests": 200, "ray_actor_options": {"num_cpus": 0}, "logging_config": {"enable_access_log": False}}
+OPTIONS: dict[str, Any] = {
+    "max_ongoing_requests": 200,
+    "ray_actor_options": {"num_cpus": 0},
+    "logging_config": {"enable_access_log": False},
+}
 
 
 async def root() -> dict[str, int]:
@@ -42,8 +46,14 @@ def main(service: str, port: str) -> None:
     from ray import serve
 
     signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGUSR1})
-    serve.start(http_options={"host": "127.0.0.1", "port": int(port)}, logging_config=OPTIONS["logging_config"])
-    serve.run(chain() if service == "chain" else serve.deployment(**OPTIONS)(serve.ingress(app)(type("Service", (), {}))).bind())
+    serve.start(
+        http_options={"host": "127.0.0.1", "port": int(port)}, logging_config=OPTIONS["logging_config"]
+    )
+    serve.run(
+        chain()
+        if service == "chain"
+        else serve.deployment(**OPTIONS)(serve.ingress(app)(type("Service", (), {}))).bind()
+    )
     signal.sigwait({signal.SIGUSR1})
     serve.shutdown()
 

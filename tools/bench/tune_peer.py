@@ -23,10 +23,18 @@ def train(config: dict[str, Any]) -> dict[str, float]:
 
 def main(framework: str) -> None:
     api, tune = importlib.import_module(framework), importlib.import_module(f"{framework}.tune")
-    options = {"include_dashboard": False, "logging_level": "ERROR", "_node_ip_address": "127.0.0.1"} if framework == "ray" else {}
+    options = (
+        {"include_dashboard": False, "logging_level": "ERROR", "_node_ip_address": "127.0.0.1"}
+        if framework == "ray"
+        else {}
+    )
     api.init(address="local", num_cpus=len(os.sched_getaffinity(0)), **options)
-    tuner = tune.Tuner(train, param_space={"lr": tune.loguniform(1e-5, 0.1)}, tune_config=tune.TuneConfig(metric="loss", mode="min", num_samples=TRIALS),
-                       run_config=tune.RunConfig(storage_path=os.environ["TROUPE_HOME"], verbose=0))
+    tuner = tune.Tuner(
+        train,
+        param_space={"lr": tune.loguniform(1e-5, 0.1)},
+        tune_config=tune.TuneConfig(metric="loss", mode="min", num_samples=TRIALS),
+        run_config=tune.RunConfig(storage_path=os.environ["TROUPE_HOME"], verbose=0),
+    )
     begin = time.perf_counter()
     results = tuner.fit()
     seconds = time.perf_counter() - begin

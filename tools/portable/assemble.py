@@ -75,8 +75,10 @@ class Assembly:
         files = self.install("backends")
         metadata = self.scratch / "grpc" / f"troupe_cluster_grpc-{self.version}.dist-info"
         metadata.mkdir(parents=True)
-        (metadata / "METADATA").write_text(f"Metadata-Version: 2.1\nName: troupe-cluster-grpc\nVersion: {self.version}\n"
-                                           f"Summary: The gRPC module of Troupe's model server\nRequires-Dist: troupe-cluster=={self.version}\n")
+        (metadata / "METADATA").write_text(
+            f"Metadata-Version: 2.1\nName: troupe-cluster-grpc\nVersion: {self.version}\n"
+            f"Summary: The gRPC module of Troupe's model server\nRequires-Dist: troupe-cluster=={self.version}\n"
+        )
         self._pack(metadata, files, "py3-none", has_troupe=False)
 
     def make_archive(self) -> None:
@@ -87,15 +89,29 @@ class Assembly:
         for library in self.prefix.rglob("*.a"):
             self.bundle.remove_build_paths(library)
             unmark_pushes(library)
-        self.notices.write(self.prefix / "share/doc/troupe/licenses", self.bundle.sources.values(), has_troupe=True)
+        self.notices.write(
+            self.prefix / "share/doc/troupe/licenses", self.bundle.sources.values(), has_troupe=True
+        )
         name = f"troupe-{self.version}-linux-x86_64"
         with tarfile.open(self.output / f"{name}.tar.gz", "w:gz", compresslevel=6) as archive:
             archive.add(self.prefix, name, filter=without_owner)
 
     def _unpack_python_part(self) -> Path:
         """The Python files and the metadata, as pyproject.toml describes them."""
-        output_of(sys.executable, "-m", "pip", "wheel", "--quiet", "--no-deps", "--no-build-isolation", "--config-settings=wheel.cmake=false",
-                  f"--config-settings=build-dir={self.scratch}/build", "--wheel-dir", self.scratch, TOP)
+        output_of(
+            sys.executable,
+            "-m",
+            "pip",
+            "wheel",
+            "--quiet",
+            "--no-deps",
+            "--no-build-isolation",
+            "--config-settings=wheel.cmake=false",
+            f"--config-settings=build-dir={self.scratch}/build",
+            "--wheel-dir",
+            self.scratch,
+            TOP,
+        )
         (wheel,) = self.scratch.glob("*.whl")
         with zipfile.ZipFile(wheel) as archive:
             archive.extractall(self.scratch / "python")
@@ -106,8 +122,14 @@ class Assembly:
             target = metadata.parent / "troupe" / file.relative_to(self.prefix)
             target.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(file, target)
-        self.notices.write(metadata / "licenses", (source for copy, source in self.bundle.sources.items() if copy in files), has_troupe)
-        (metadata / "WHEEL").write_text(f"Wheel-Version: 1.0\nGenerator: troupe\nRoot-Is-Purelib: false\nTag: {tag}-{PLATFORM}\n")
+        self.notices.write(
+            metadata / "licenses",
+            (source for copy, source in self.bundle.sources.items() if copy in files),
+            has_troupe,
+        )
+        (metadata / "WHEEL").write_text(
+            f"Wheel-Version: 1.0\nGenerator: troupe\nRoot-Is-Purelib: false\nTag: {tag}-{PLATFORM}\n"
+        )
         output_of(sys.executable, "-m", "wheel", "pack", "--dest-dir", self.output, metadata.parent)
         wheel = self.output / f"{metadata.stem}-{tag}-{PLATFORM}.whl"
         if wheel.stat().st_size > MAX_WHEEL_BYTES:

@@ -12,13 +12,24 @@ PRIVATE = Path("lib/troupe")
 # Programs that users link against PRIVATE must keep their own compiler's runtime, so it has a directory of its own.
 RUNTIME = PRIVATE / "runtime"
 RUNTIME_LIBRARIES = {"libstdc++.so.6", "libgcc_s.so.1"}
-GLIBC_LIBRARIES = {"ld-linux-x86-64.so.2", "libc.so.6", "libdl.so.2", "libm.so.6", "libpthread.so.0", "libresolv.so.2", "librt.so.1", "libutil.so.1"}
+GLIBC_LIBRARIES = {
+    "ld-linux-x86-64.so.2",
+    "libc.so.6",
+    "libdl.so.2",
+    "libm.so.6",
+    "libpthread.so.0",
+    "libresolv.so.2",
+    "librt.so.1",
+    "libutil.so.1",
+}
 OPENED_BY_NAME = {"libarchive.so.13"}
 MAX_GLIBC = (2, 28)
 
 
 def output_of(*command: object) -> str:
-    return subprocess.run([str(word) for word in command], check=True, stdout=subprocess.PIPE, text=True).stdout
+    return subprocess.run(
+        [str(word) for word in command], check=True, stdout=subprocess.PIPE, text=True
+    ).stdout
 
 
 def is_elf(path: Path) -> bool:
@@ -31,7 +42,9 @@ def is_elf(path: Path) -> bool:
 def check_glibc_version(path: Path) -> None:
     for version in re.findall(r"Name: GLIBC_([0-9.]+) +Flags", output_of("readelf", "--version-info", path)):
         if tuple(map(int, version.split("."))) > MAX_GLIBC:
-            raise SystemExit(f"{path} needs GLIBC_{version}, but at most {'.'.join(map(str, MAX_GLIBC))} is allowed")
+            raise SystemExit(
+                f"{path} needs GLIBC_{version}, but at most {'.'.join(map(str, MAX_GLIBC))} is allowed"
+            )
 
 
 def private_name(soname: str) -> str:
@@ -75,7 +88,10 @@ class Bundle:
         """Handles the programs and modules that have been installed since the last call, and adds their libraries."""
         for path in sorted(self.files() - self._relocated):
             if is_elf(path):
-                self._relocate(path, [path.parent] * (".so" in path.name) + [self.prefix / PRIVATE, self.prefix / RUNTIME])
+                self._relocate(
+                    path,
+                    [path.parent] * (".so" in path.name) + [self.prefix / PRIVATE, self.prefix / RUNTIME],
+                )
 
     def remove_build_paths(self, path: Path) -> None:
         """OpenSSL would read its configuration from the toolchain's path, which on another machine may belong to anyone."""
@@ -95,5 +111,7 @@ class Bundle:
         if soname:
             output_of("patchelf", "--set-soname", soname, path)
         # Unlike RUNPATH, RPATH comes before LD_LIBRARY_PATH, in which an older libstdc++ is common.
-        rpath = ":".join(dict.fromkeys(f"$ORIGIN/{os.path.relpath(directory, path.parent)}" for directory in search))
+        rpath = ":".join(
+            dict.fromkeys(f"$ORIGIN/{os.path.relpath(directory, path.parent)}" for directory in search)
+        )
         output_of("patchelf", "--force-rpath", "--set-rpath", rpath, path)

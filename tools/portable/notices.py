@@ -11,8 +11,24 @@ from typing import Any
 
 TOP = Path(__file__).resolve().parents[2]
 # The packages whose headers or static libraries are compiled into Troupe.
-COMPILED_IN = ("asio", "capnproto", "cereal", "cli11", "dlpack", "eigen", "fmt", "libboost-headers", "libopenssl-static", "libstdcxx",
-               "nlohmann_json", "simdjson", "spdlog", "xxhash", "yaml", "zlib")
+COMPILED_IN = (
+    "asio",
+    "capnproto",
+    "cereal",
+    "cli11",
+    "dlpack",
+    "eigen",
+    "fmt",
+    "libboost-headers",
+    "libopenssl-static",
+    "libstdcxx",
+    "nlohmann_json",
+    "simdjson",
+    "spdlog",
+    "xxhash",
+    "yaml",
+    "zlib",
+)
 INTRODUCTION = """\
 This package contains the software below, in the builds of conda-forge unless noted. Each directory beside this file has the
 license of one entry. The recipe of a build, at https://github.com/conda-forge, names its source code and its patches.
@@ -30,7 +46,11 @@ class Notices:
         self.toolchain = toolchain
         records = (json.loads(path.read_text()) for path in (toolchain / "conda-meta").glob("*.json"))
         self._records: dict[str, dict[str, Any]] = {record["name"]: record for record in records}
-        self._owners = {toolchain.resolve() / file: name for name, record in self._records.items() for file in record["files"]}
+        self._owners = {
+            toolchain.resolve() / file: name
+            for name, record in self._records.items()
+            for file in record["files"]
+        }
 
     def write(self, directory: Path, copied: Iterable[Path], has_troupe: bool) -> None:
         """`copied` are the toolchain's files in the package. `has_troupe` adds what is compiled into Troupe's programs."""
@@ -44,28 +64,57 @@ class Notices:
             for name, description, files in self._others():
                 self._copy(files, directory / name)
                 lines.append(f"{name}: {description}\n")
-            self._copy([path for path in self._license_files(PACKAGE_WITH_GPL_3) if path.name == "COPYING3"], directory / "GPL-3.0")
+            self._copy(
+                [path for path in self._license_files(PACKAGE_WITH_GPL_3) if path.name == "COPYING3"],
+                directory / "GPL-3.0",
+            )
         (directory / "NOTICES.txt").write_text(INTRODUCTION + "".join(lines))
 
     def _license_files(self, name: str) -> list[Path]:
         record = self._records[name]
-        files = [path for path in Path(record["extracted_package_dir"], "info/licenses").rglob("*") if path.is_file()]
-        return files + [self.toolchain / file for file in record["files"] if re.match(r"share/(licenses/|doc/[^/]+/LICEN[CS]E)", file)]
+        files = [
+            path
+            for path in Path(record["extracted_package_dir"], "info/licenses").rglob("*")
+            if path.is_file()
+        ]
+        return files + [
+            self.toolchain / file
+            for file in record["files"]
+            if re.match(r"share/(licenses/|doc/[^/]+/LICEN[CS]E)", file)
+        ]
 
     def _others(self) -> list[tuple[str, str, list[Path]]]:
         cache = self.toolchain.parent
-        others = [("chart.js", "MIT, not from conda-forge", [TOP / "tools/cmake/chart.js.LICENSE"]),
-                  ("valkey-server-parts", "BSD, MIT and Boost, parts of valkey-server", [TOP / "tools/portable/valkey.NOTICES"]),
-                  ("nanobind", "BSD-3-Clause, from PyPI", list(cache.glob("nanobind/*.dist-info/licenses/*"))),
-                  ("robin-map", "MIT, part of nanobind", [cache / "nanobind/nanobind/ext/robin_map/include/tsl/robin_map.h"])]
+        others = [
+            ("chart.js", "MIT, not from conda-forge", [TOP / "tools/cmake/chart.js.LICENSE"]),
+            (
+                "valkey-server-parts",
+                "BSD, MIT and Boost, parts of valkey-server",
+                [TOP / "tools/portable/valkey.NOTICES"],
+            ),
+            ("nanobind", "BSD-3-Clause, from PyPI", list(cache.glob("nanobind/*.dist-info/licenses/*"))),
+            (
+                "robin-map",
+                "MIT, part of nanobind",
+                [cache / "nanobind/nanobind/ext/robin_map/include/tsl/robin_map.h"],
+            ),
+        ]
         for metadata in sorted(cache.glob("cuda/*.dist-info")):
-            others.append((metadata.stem, "only declarations from its headers, from PyPI", list(metadata.glob("licenses/*"))))
+            others.append(
+                (
+                    metadata.stem,
+                    "only declarations from its headers, from PyPI",
+                    list(metadata.glob("licenses/*")),
+                )
+            )
         return others
 
     @staticmethod
     def _copy(files: list[Path], directory: Path) -> None:
         if not files:
-            raise SystemExit(f"found no license for {directory.name}; if conda's package cache has been cleaned, delete the toolchain's directory")
+            raise SystemExit(
+                f"found no license for {directory.name}; if conda's package cache has been cleaned, delete the toolchain's directory"
+            )
         directory.mkdir(parents=True, exist_ok=True)
         for number, file in enumerate(files):
             is_taken = (directory / file.name).exists()

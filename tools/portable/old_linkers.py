@@ -38,8 +38,13 @@ def unmark_pushes_of_object(elf: memoryview) -> None:
         if kind != SHT_RELA:
             continue
         code = section(target)[1]
-        for number, (place, relocation) in enumerate(struct.iter_unpack("<QI12x", elf[offset : offset + size])):
-            if relocation in (R_X86_64_GOTPCRELX, R_X86_64_REX_GOTPCRELX) and elf[code + place - len(PUSH) : code + place] == PUSH:
+        for number, (place, relocation) in enumerate(
+            struct.iter_unpack("<QI12x", elf[offset : offset + size])
+        ):
+            if (
+                relocation in (R_X86_64_GOTPCRELX, R_X86_64_REX_GOTPCRELX)
+                and elf[code + place - len(PUSH) : code + place] == PUSH
+            ):
                 struct.pack_into("<I", elf, offset + 24 * number + 8, R_X86_64_GOTPCREL)
 
 

@@ -1,8 +1,8 @@
 """Gives a dataset that Troupe has prepared to a PyTorch DataLoader. This file needs only NumPy.
 
-    dataset = TokenDataset("chat")
-    batches = RankBatches(len(dataset), batch_size=8, seed=1, epochs=3, start_step=checkpoint_step)
-    loader = torch.utils.data.DataLoader(dataset, batch_sampler=batches, num_workers=2)
+dataset = TokenDataset("chat")
+batches = RankBatches(len(dataset), batch_size=8, seed=1, epochs=3, start_step=checkpoint_step)
+loader = torch.utils.data.DataLoader(dataset, batch_sampler=batches, num_workers=2)
 """
 
 import json
@@ -26,9 +26,17 @@ def _find_file(name: str) -> Path:
     if Path(name).is_file():
         return Path(name).absolute()
     try:
-        shown = subprocess.run(["troupe", "data", "show", "--json", "--", name], capture_output=True, text=True, timeout=120, check=False)
+        shown = subprocess.run(
+            ["troupe", "data", "show", "--json", "--", name],
+            capture_output=True,
+            text=True,
+            timeout=120,
+            check=False,
+        )
     except FileNotFoundError:
-        raise FileNotFoundError(f"{name} is not a file, and the troupe command that resolves dataset names is not in PATH") from None
+        raise FileNotFoundError(
+            f"{name} is not a file, and the troupe command that resolves dataset names is not in PATH"
+        ) from None
     if shown.returncode != 0:
         raise FileNotFoundError(shown.stderr.strip())
     return Path(json.loads(shown.stdout)["path"])
@@ -45,10 +53,18 @@ class TokenDataset:
         self._open()
 
     def _open(self) -> None:
-        self._bytes: Any = numpy.memmap(self.path, mode="r") if self.path.stat().st_size >= _HEADER.size else bytes(_HEADER.size)
-        mark, self._width, self.length, self._rows, self._offsets_at, metadata_at = _HEADER.unpack_from(self._bytes)
+        self._bytes: Any = (
+            numpy.memmap(self.path, mode="r")
+            if self.path.stat().st_size >= _HEADER.size
+            else bytes(_HEADER.size)
+        )
+        mark, self._width, self.length, self._rows, self._offsets_at, metadata_at = _HEADER.unpack_from(
+            self._bytes
+        )
         if mark not in _VERSIONS:
-            raise ValueError(f"{self.path} is not a prepared dataset that this version of the reader supports")
+            raise ValueError(
+                f"{self.path} is not a prepared dataset that this version of the reader supports"
+            )
         self._version = _VERSIONS[mark]
         self._mask_size = (self.length + 7) // 8
         self._stride = self.length * self._width
@@ -82,7 +98,11 @@ class TokenDataset:
         index = self._checked(index)
         start = _HEADER.size + index * self._stride
         masks_at = start + self.length * self._width
-        used_at = start + self._stride - 4 if self._version == 2 else _HEADER.size + self._rows * self._stride + 4 * index
+        used_at = (
+            start + self._stride - 4
+            if self._version == 2
+            else _HEADER.size + self._rows * self._stride + 4 * index
+        )
         (used,) = struct.unpack_from("<I", self._bytes, used_at)
         positions: Any = numpy.arange(self.length, dtype=numpy.int64)
         loss = positions < used
@@ -92,7 +112,9 @@ class TokenDataset:
             loss, starts = numpy.unpackbits(masks, axis=1, count=self.length, bitorder="little").astype(bool)
             is_first |= starts
         return {
-            "input_ids": numpy.frombuffer(self._bytes, f"<u{self._width}", self.length, start).astype(numpy.int64),
+            "input_ids": numpy.frombuffer(self._bytes, f"<u{self._width}", self.length, start).astype(
+                numpy.int64
+            ),
             "attention_mask": (positions < used).astype(numpy.int64),
             "loss_mask": loss,
             "position_ids": positions - numpy.maximum.accumulate(positions * is_first),
@@ -168,11 +190,18 @@ class RankBatches:
         default_rank, default_world_size = _rank_and_world_size()
         self.rank = default_rank if rank is None else rank
         self.world_size = default_world_size if world_size is None else world_size
-        for name, value, least in (("rows", rows, 1), ("batch_size", batch_size, 1), ("epochs", epochs, 1), ("start_step", start_step, 0)):
+        for name, value, least in (
+            ("rows", rows, 1),
+            ("batch_size", batch_size, 1),
+            ("epochs", epochs, 1),
+            ("start_step", start_step, 0),
+        ):
             if value < least:
                 raise ValueError(f"{name} must be >= {least}, got {value}")
         if not 0 <= self.rank < self.world_size:
-            raise ValueError(f"rank must be from 0 to world_size - 1, got rank {self.rank} and world_size {self.world_size}")
+            raise ValueError(
+                f"rank must be from 0 to world_size - 1, got rank {self.rank} and world_size {self.world_size}"
+            )
         self.rows = rows
         self.batch_size = batch_size
         self.seed = seed
@@ -180,7 +209,9 @@ class RankBatches:
         global_size = batch_size * self.world_size
         self._end = rows * epochs - (rows * epochs % global_size if drop_last else 0)
         if self._end == 0:
-            raise ValueError(f"{rows * epochs} rows do not fill one global batch of {global_size}; set drop_last=False")
+            raise ValueError(
+                f"{rows * epochs} rows do not fill one global batch of {global_size}; set drop_last=False"
+            )
         self._starts = range(start_step * global_size + self.rank * batch_size, self._end, global_size)
 
     def __len__(self) -> int:
@@ -189,4 +220,6 @@ class RankBatches:
     def __iter__(self) -> Iterator[list[int]]:
         for start in self._starts:
             positions = range(start, min(start + self.batch_size, self._end))
-            yield [shuffled_row(self.seed, at, self.rows) if self.shuffle else at % self.rows for at in positions]
+            yield [
+                shuffled_row(self.seed, at, self.rows) if self.shuffle else at % self.rows for at in positions
+            ]

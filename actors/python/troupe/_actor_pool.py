@@ -33,7 +33,10 @@ class ActorPool:
             return
         future = fn(self._idle_actors[-1], value)
         self._index_to_future[self._next_task_index] = future
-        self._future_to_actor[tuple(future) if isinstance(future, list) else future] = self._next_task_index, self._idle_actors.pop()
+        self._future_to_actor[tuple(future) if isinstance(future, list) else future] = (
+            self._next_task_index,
+            self._idle_actors.pop(),
+        )
         self._next_task_index += 1
 
     def has_next(self) -> bool:

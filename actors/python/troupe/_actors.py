@@ -19,8 +19,26 @@ from typing import Any, Generic, NoReturn, TypeVar
 from . import _native
 from ._hosting import BUILT_IN_METHODS, construct
 from ._options import AS_IN_RAY, GROUP_KEYWORD, Given, Options, merged
-from ._runtime import PYTHON_VERSION, Id, connect, full_name, get_runtime_context, init, is_initialized, kept_until_shutdown, named_head
-from .exceptions import _DROPPED, ActorDiedError, AlreadyExistsError, NotFoundError, PermissionDeniedError, TroupeError, _ending_with_handles
+from ._runtime import (
+    PYTHON_VERSION,
+    Id,
+    connect,
+    full_name,
+    get_runtime_context,
+    init,
+    is_initialized,
+    kept_until_shutdown,
+    named_head,
+)
+from .exceptions import (
+    _DROPPED,
+    ActorDiedError,
+    AlreadyExistsError,
+    NotFoundError,
+    PermissionDeniedError,
+    TroupeError,
+    _ending_with_handles,
+)
 
 T = TypeVar("T")
 _BUILD = f"Troupe {_native.version} on Python {PYTHON_VERSION}"
@@ -28,8 +46,12 @@ _UNLIMITED = 1 << 20
 _NAME_RELEASE_SECONDS = 10
 
 _pickles_by_id = contextvars.ContextVar("pickles_by_id", default=False)
-_named_here: dict[str, weakref.ref[_native.Actor]] = {}  # The last actor that this process has created with each name.
-_counted: weakref.WeakValueDictionary[tuple[int, str], _native.Actor] = weakref.WeakValueDictionary()  # For find(), by session and ID.
+_named_here: dict[
+    str, weakref.ref[_native.Actor]
+] = {}  # The last actor that this process has created with each name.
+_counted: weakref.WeakValueDictionary[tuple[int, str], _native.Actor] = (
+    weakref.WeakValueDictionary()
+)  # For find(), by session and ID.
 
 
 def is_generator(function: object) -> bool:
@@ -41,10 +63,14 @@ class Description:
     """What a caller needs to know about an actor. A Python actor sends it to its callers as JSON."""
 
     class_name: str
-    methods: dict[str, Any]  # For Python, whether each streams, and its options. For C++, the signatures of its overloads.
+    methods: dict[
+        str, Any
+    ]  # For Python, whether each streams, and its options. For C++, the signatures of its overloads.
     is_ordered: bool = True  # A concurrent actor may start a caller's calls in any order.
     build: str | None = _BUILD  # It is None for C++.
-    groups: dict[str, int] = dataclasses.field(default_factory=dict)  # The limit of each concurrency group. The default one has no name.
+    groups: dict[str, int] = dataclasses.field(
+        default_factory=dict
+    )  # The limit of each concurrency group. The default one has no name.
     nonce: str = ""  # It tells the actor from one with the same ID in another cluster.
     ends_with_handles: bool = False  # It is set only for an actor with a name.
     name: str = ""  # Without the namespace.
@@ -54,13 +80,23 @@ class Description:
         class_name, is_foreign, text, signatures = actor.describe()
         if text is None:
             if not signatures:
-                raise TroupeError(f"the C++ class {class_name} has no methods, or its program was built with a release of Troupe before {_native.version}")
-            return Description(class_name, {name: [one for same, one in signatures if same == name] for name, _ in signatures}, build=None)
+                raise TroupeError(
+                    f"the C++ class {class_name} has no methods, or its program was built with a release of Troupe before {_native.version}"
+                )
+            return Description(
+                class_name,
+                {name: [one for same, one in signatures if same == name] for name, _ in signatures},
+                build=None,
+            )
         if is_foreign:
-            raise PermissionDeniedError(f"this {class_name} is a Python actor of another user, and pickles are exchanged only within one user's processes")
+            raise PermissionDeniedError(
+                f"this {class_name} is a Python actor of another user, and pickles are exchanged only within one user's processes"
+            )
         description = json.loads(text)
         if description["build"] != _BUILD:
-            raise TroupeError(f"this {class_name} runs {description['build']}, but its caller runs {_BUILD}; use the same versions")
+            raise TroupeError(
+                f"this {class_name} runs {description['build']}, but its caller runs {_BUILD}; use the same versions"
+            )
         return Description(**description)
 
 
@@ -75,9 +111,13 @@ class ActorMethod:
         method: Any = description.methods.get(name) or {"streams": False, "options": {}}
         self.remote: Callable[..., Any]
         if description.build is None:
-            self.remote = _native.CppMethod(actor, f"{description.class_name}.{name}", method, Options.of(given)).remote
+            self.remote = _native.CppMethod(
+                actor, f"{description.class_name}.{name}", method, Options.of(given)
+            ).remote
         else:
-            self.remote = _native.PythonMethod(actor, name, description.is_ordered, Options.of(method["options"] | given, method["streams"])).remote
+            self.remote = _native.PythonMethod(
+                actor, name, description.is_ordered, Options.of(method["options"] | given, method["streams"])
+            ).remote
         if "concurrency_group" in given:
             _check_group(given["concurrency_group"], description.groups)
             self.remote = functools.partial(self.remote, **{GROUP_KEYWORD: given["concurrency_group"]})
@@ -89,7 +129,9 @@ class ActorMethod:
 
     def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
         name = self._arguments[2]
-        raise TypeError(f"an actor's method cannot be called directly; use {name}.remote() instead of {name}()")
+        raise TypeError(
+            f"an actor's method cannot be called directly; use {name}.remote() instead of {name}()"
+        )
 
     def __reduce__(self) -> tuple[Any, ...]:
         actor, description, name = self._arguments
@@ -102,7 +144,9 @@ def _method_of(handle: ActorHandle, name: str, given: Given) -> ActorMethod:
 
 def _check_group(name: str, groups: dict[str, int]) -> None:
     if name not in groups:
-        raise ValueError(f"concurrency_group must be one of the actor's concurrency_groups ({', '.join(filter(None, groups)) or 'it has none'}), got {name!r}")
+        raise ValueError(
+            f"concurrency_group must be one of the actor's concurrency_groups ({', '.join(filter(None, groups)) or 'it has none'}), got {name!r}"
+        )
 
 
 class ActorHandle:
@@ -140,11 +184,17 @@ class ActorHandle:
 
     def __getattr__(self, name: str) -> ActorMethod:
         # Libraries and notebooks probe objects for such names.
-        if self._troupe_description is None and name.startswith(("__", "_ipython_", "_repr_")) and name not in ("__call__", *BUILT_IN_METHODS):
+        if (
+            self._troupe_description is None
+            and name.startswith(("__", "_ipython_", "_repr_"))
+            and name not in ("__call__", *BUILT_IN_METHODS)
+        ):
             raise AttributeError(name)
         description = self._troupe_describe()
         if name not in description.methods and not (description.build and name in BUILT_IN_METHODS):
-            raise AttributeError(f"the actor class {description.class_name} has no method {name!r}; it has {', '.join(description.methods)}")
+            raise AttributeError(
+                f"the actor class {description.class_name} has no method {name!r}; it has {', '.join(description.methods)}"
+            )
         kept_until_shutdown.pop(self._troupe_pin, None)
         method = self.__dict__[name] = ActorMethod(self._troupe_actor, description, name, {})
         return method
@@ -158,7 +208,12 @@ class ActorHandle:
             return ActorHandle, (self._troupe_actor, self._troupe_description, self._troupe_nonce)
         kept_until_shutdown[f"actor {id(self._troupe_actor)}"] = self._troupe_actor
         nonce = self._troupe_description.nonce if self._troupe_description else self._troupe_nonce
-        return _handle_with_id, (self._troupe_actor.id, nonce, _native.head_address(named_head()), self._troupe_actor.key)
+        return _handle_with_id, (
+            self._troupe_actor.id,
+            nonce,
+            _native.head_address(named_head()),
+            self._troupe_actor.key,
+        )
 
     def __copy__(self) -> ActorHandle:
         return self
@@ -217,10 +272,17 @@ class ActorClass(Generic[T]):
     def remote(self, /, *args: Any, **kwargs: Any) -> ActorHandle:
         """Starts an actor with these constructor arguments. Calls to it wait until it has been constructed."""
         cls, given = self.__wrapped__, self._given
-        members = {name: one for name, one in inspect.getmembers(cls, inspect.isroutine) if name not in dir(object)}
+        members = {
+            name: one for name, one in inspect.getmembers(cls, inspect.isroutine) if name not in dir(object)
+        }
         defaults = {name: value for name, value in given.items() if name == "max_task_retries"}
-        methods: dict[str, Any] = {name: {"streams": is_generator(one), "options": defaults | getattr(one, "_troupe_options", {})} for name, one in members.items()}
-        is_async = any(inspect.iscoroutinefunction(one) or inspect.isasyncgenfunction(one) for one in members.values())
+        methods: dict[str, Any] = {
+            name: {"streams": is_generator(one), "options": defaults | getattr(one, "_troupe_options", {})}
+            for name, one in members.items()
+        }
+        is_async = any(
+            inspect.iscoroutinefunction(one) or inspect.isasyncgenfunction(one) for one in members.values()
+        )
         concurrency = given.get("max_concurrency", 1000 if is_async else 1)
         groups = {"": concurrency, **given["concurrency_groups"]} if given.get("concurrency_groups") else {}
         for one in methods.values():
@@ -228,19 +290,38 @@ class ActorClass(Generic[T]):
                 _check_group(one["options"]["concurrency_group"], groups)
         connect()
         options = Options.of(given)
-        description = Description(self.__name__, methods, concurrency == 1, groups=groups, nonce=os.urandom(8).hex(),
-                                  ends_with_handles=bool(options.name) and options.ends_with_handles, name=given.get("name", ""))
-        hosted = functools.partial(construct, options.assignment, cls), json.dumps(vars(description)), is_async, _UNLIMITED if groups else concurrency
-        handle = ActorHandle(_spawn(self.__name__, options, (*hosted, *args), kwargs), None if options.get_if_exists else description)
+        description = Description(
+            self.__name__,
+            methods,
+            concurrency == 1,
+            groups=groups,
+            nonce=os.urandom(8).hex(),
+            ends_with_handles=bool(options.name) and options.ends_with_handles,
+            name=given.get("name", ""),
+        )
+        hosted = (
+            functools.partial(construct, options.assignment, cls),
+            json.dumps(vars(description)),
+            is_async,
+            _UNLIMITED if groups else concurrency,
+        )
+        handle = ActorHandle(
+            _spawn(self.__name__, options, (*hosted, *args), kwargs),
+            None if options.get_if_exists else description,
+        )
         if description.ends_with_handles:
             _named_here[options.name] = weakref.ref(handle._troupe_actor)
-            if AS_IN_RAY not in given:  # If the program drops the handle without using it, the actor is meant for find().
+            if (
+                AS_IN_RAY not in given
+            ):  # If the program drops the handle without using it, the actor is meant for find().
                 handle._troupe_pin = f"unused {description.nonce}"
                 kept_until_shutdown[handle._troupe_pin] = handle
                 _counted[_native.session(), handle._troupe_actor.id] = handle._troupe_actor
         return handle
 
-    def _remote(self, args: Sequence[Any] | None = None, kwargs: dict[str, Any] | None = None, **options: Any) -> ActorHandle:
+    def _remote(
+        self, args: Sequence[Any] | None = None, kwargs: dict[str, Any] | None = None, **options: Any
+    ) -> ActorHandle:
         return self.options(**options).remote(*args or (), **kwargs or {})
 
     def __getattr__(self, name: str) -> Any:
@@ -252,10 +333,14 @@ class ActorClass(Generic[T]):
         return [*super().__dir__(), *(name for name in dir(self.__wrapped__) if not name.startswith("__"))]
 
     def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
-        raise TypeError(f"an actor class cannot be instantiated directly; use {self.__name__}.remote() instead of {self.__name__}()")
+        raise TypeError(
+            f"an actor class cannot be instantiated directly; use {self.__name__}.remote() instead of {self.__name__}()"
+        )
 
     def __mro_entries__(self, bases: object) -> NoReturn:
-        raise TypeError(f"a class cannot inherit from the actor class {self.__name__}; inherit from a plain class, and decorate the subclasses")
+        raise TypeError(
+            f"a class cannot inherit from the actor class {self.__name__}; inherit from a plain class, and decorate the subclasses"
+        )
 
 
 def method(**options: Any) -> Callable[[T], T]:
@@ -281,7 +366,9 @@ def find(name: str, namespace: str | None = None, *, key: str | bytes | None = N
     if key is not None:
         if not isinstance(key, (str, bytes)):
             raise TypeError(f"key must be a str or bytes, got {key!r}")
-        return ActorHandle(_native.find_key(full_name(name, namespace or ""), key.encode() if isinstance(key, str) else key))
+        return ActorHandle(
+            _native.find_key(full_name(name, namespace or ""), key.encode() if isinstance(key, str) else key)
+        )
     name = full_name(name, namespace)
     try:
         actor = _native.find(name)
@@ -315,6 +402,8 @@ def exit_actor() -> NoReturn:
     raise SystemExit
 
 
-def make_group(actors: Sequence[ActorHandle], *, gpu: bool = False, timeout: float = 300, join_timeout: float = 30) -> _native.Group:
+def make_group(
+    actors: Sequence[ActorHandle], *, gpu: bool = False, timeout: float = 300, join_timeout: float = 30
+) -> _native.Group:
     """Describes a group for collectives, in which the rank of an actor is its index. Pass it to the actors, which call join()."""
     return _native.Group([_actor_of(actor, "make_group") for actor in actors], gpu, timeout, join_timeout)

@@ -32,7 +32,9 @@ _NAMES_VARIABLE, _KEYS_VARIABLE = "TROUPE_ENV_VARS_V1", "TROUPE_RUNTIME_ENV_V1"
 _MODULES = ".troupe_modules"  # The directory of py_modules in the upload. See native/uploaded_directory.cpp.
 _PROGRAM_KEYS = "excludes", "pip", "py_modules", "working_dir"
 
-_session_variables: dict[str, str] = {}  # What the workers of this driver have in addition to its own variables.
+_session_variables: dict[
+    str, str
+] = {}  # What the workers of this driver have in addition to its own variables.
 
 
 def session_variable(name: str) -> str:
@@ -45,7 +47,9 @@ def _variable_names() -> list[str]:
 
 def current_runtime_env() -> dict[str, Any]:
     variables = {name: session_variable(name) for name in _variable_names()}
-    return dict(json.loads(session_variable(_KEYS_VARIABLE) or "{}")) | ({"env_vars": variables} if variables else {})
+    return dict(json.loads(session_variable(_KEYS_VARIABLE) or "{}")) | (
+        {"env_vars": variables} if variables else {}
+    )
 
 
 def _as_json(value: object) -> str:
@@ -56,9 +60,13 @@ def _check_keys(runtime_env: object) -> dict[str, Any]:
     if not isinstance(runtime_env, Mapping):
         raise TypeError(f"runtime_env must be a dict, got {type(runtime_env).__name__}")
     # Ray's `config` has only its timeouts and logs of the installation.
-    given = {key: value for key, value in runtime_env.items() if value not in (None, [], {}) and key != "config"}
+    given = {
+        key: value for key, value in runtime_env.items() if value not in (None, [], {}) and key != "config"
+    }
     for key in given.keys() - {"env_vars", *_PROGRAM_KEYS}:
-        raise ValueError(f"runtime_env does not support the key {key!r}; the keys are env_vars, {', '.join(_PROGRAM_KEYS)}")
+        raise ValueError(
+            f"runtime_env does not support the key {key!r}; the keys are env_vars, {', '.join(_PROGRAM_KEYS)}"
+        )
     return given
 
 
@@ -81,7 +89,14 @@ def _expand(variables: Mapping[str, str], inherited: Mapping[str, str]) -> dict[
     if "PYTHONPATH" in expanded:
         expanded[PATH_VARIABLE] = expanded["PYTHONPATH"]
     if variables:
-        expanded[_NAMES_VARIABLE] = json.dumps(sorted({*variables, *json.loads(inherited.get(_NAMES_VARIABLE, os.environ.get(_NAMES_VARIABLE, "[]")))}))
+        expanded[_NAMES_VARIABLE] = json.dumps(
+            sorted(
+                {
+                    *variables,
+                    *json.loads(inherited.get(_NAMES_VARIABLE, os.environ.get(_NAMES_VARIABLE, "[]"))),
+                }
+            )
+        )
     return expanded
 
 
@@ -90,8 +105,10 @@ def checked_option(runtime_env: object) -> dict[str, dict[str, str]]:
     given = _check_keys(runtime_env)
     for key in given.keys() & _PROGRAM_KEYS:
         if _as_json(given[key]) != _as_json(current_runtime_env().get(key)):
-            raise ValueError(f"runtime_env does not support the key {key!r} here, unless it has the value that troupe.init() was given; "
-                             "an actor or a function can add only env_vars")
+            raise ValueError(
+                f"runtime_env does not support the key {key!r} here, unless it has the value that troupe.init() was given; "
+                "an actor or a function can add only env_vars"
+            )
     return {"env_vars": _check_variables(given.get("env_vars", {}))}
 
 
@@ -105,20 +122,26 @@ def _read_pip(pip: object) -> tuple[str, list[str]]:
     if isinstance(pip, Mapping):
         for key, value in pip.items():
             if key != "packages" and (key, value) != ("pip_check", False):
-                raise ValueError(f"pip in runtime_env does not support the key {key!r}; the only key is packages")
+                raise ValueError(
+                    f"pip in runtime_env does not support the key {key!r}; the only key is packages"
+                )
         pip = pip.get("packages")
     file = ""
     if isinstance(pip, str | os.PathLike):
         file = os.path.abspath(pip)
         if not os.path.isfile(file):
-            raise ValueError(f"pip must be a list of requirements or an existing file, got {os.fspath(pip)!r}")
+            raise ValueError(
+                f"pip must be a list of requirements or an existing file, got {os.fspath(pip)!r}"
+            )
         try:
             pip = Path(file).read_text(encoding="utf-8-sig").splitlines()
         except UnicodeDecodeError as error:
             number = error.object[: error.start].count(b"\n") + 1
             raise ValueError(f"{file}:{number}: expected UTF-8 text; save the file as UTF-8") from None
     if not isinstance(pip, list | tuple) or not all(isinstance(line, str) for line in pip):
-        raise TypeError(f"pip must be a list of strings or the path of a requirements file, got {type(pip).__name__}")
+        raise TypeError(
+            f"pip must be a list of strings or the path of a requirements file, got {type(pip).__name__}"
+        )
     lines = (re.sub(r"(^|\s)#.*", "", line).strip() for line in pip)
     return file, [line for line in lines if line]
 
@@ -127,13 +150,19 @@ def _path_of_module(module: object) -> Path:
     if isinstance(module, types.ModuleType):
         paths = list(getattr(module, "__path__", None) or filter(None, [getattr(module, "__file__", None)]))
         if len(paths) != 1 or "." in module.__name__:
-            raise ValueError(f"a module in py_modules must be a top-level module in one file or directory, got {module.__name__}")
+            raise ValueError(
+                f"a module in py_modules must be a top-level module in one file or directory, got {module.__name__}"
+            )
         module = paths[0]
     if not isinstance(module, str | os.PathLike):
-        raise TypeError(f"py_modules must be a list of modules and paths, got an element of type {type(module).__name__}")
+        raise TypeError(
+            f"py_modules must be a list of modules and paths, got an element of type {type(module).__name__}"
+        )
     path = Path(os.path.abspath(module))
     if not (path.is_dir() or (path.is_file() and path.suffix in (".py", ".whl"))):
-        raise ValueError(f"a path in py_modules must be a local directory, .py file or wheel, got {os.fspath(module)!r}")
+        raise ValueError(
+            f"a path in py_modules must be a local directory, .py file or wheel, got {os.fspath(module)!r}"
+        )
     return path
 
 
@@ -161,10 +190,18 @@ class Workers:
         env_vars = _check_variables(given.get("env_vars", {}))
         workers = Workers(sys.executable, [os.path.abspath(path) for path in sys.path])
         workers.variables = _expand(env_vars, {})
-        workers.excludes = [os.fspath(pattern) for pattern in _check_list("excludes", given.get("excludes", []))]
-        workers.modules = [_path_of_module(module) for module in _check_list("py_modules", given.get("py_modules", []))]
+        workers.excludes = [
+            os.fspath(pattern) for pattern in _check_list("excludes", given.get("excludes", []))
+        ]
+        workers.modules = [
+            _path_of_module(module) for module in _check_list("py_modules", given.get("py_modules", []))
+        ]
         # There is one upload, so the modules join that of a batch job.
-        if (directory := given.get("working_dir", os.environ.get("TROUPE_UPLOAD_PATH_V1") if workers.modules else None)) is not None:
+        if (
+            directory := given.get(
+                "working_dir", os.environ.get("TROUPE_UPLOAD_PATH_V1") if workers.modules else None
+            )
+        ) is not None:
             workers._add_directory(directory)
         if workers.modules:
             workers._add_modules()
@@ -216,44 +253,80 @@ class Workers:
         directory = f"{_UPLOAD}/{_MODULES}"
         self.paths.insert(0, directory)
         inherited = self.variables.get("PYTHONPATH", os.environ.get("PYTHONPATH"))
-        self.variables |= {"TROUPE_UPLOAD_PATH_V1": _UPLOAD, "PYTHONPATH": os.pathsep.join(filter(None, (directory, inherited)))}
+        self.variables |= {
+            "TROUPE_UPLOAD_PATH_V1": _UPLOAD,
+            "PYTHONPATH": os.pathsep.join(filter(None, (directory, inherited))),
+        }
 
     def _in_upload(self, path: str) -> str | None:
         real = Path(path).resolve()
-        return str(_UPLOAD / real.relative_to(self.working_dir)) if self.working_dir and real.is_relative_to(self.working_dir) else None
+        return (
+            str(_UPLOAD / real.relative_to(self.working_dir))
+            if self.working_dir and real.is_relative_to(self.working_dir)
+            else None
+        )
 
     def _add_directory(self, directory: object) -> None:
         if not isinstance(directory, str | os.PathLike):
             raise TypeError(f"working_dir must be a path, got {type(directory).__name__}")
         if not os.path.isdir(directory):
-            raise ValueError(f"working_dir must be a local directory, not an archive or a URI, got {os.fspath(directory)!r}")
+            raise ValueError(
+                f"working_dir must be a local directory, not an archive or a URI, got {os.fspath(directory)!r}"
+            )
         self.working_dir = os.path.realpath(directory)
         # The original paths stay, for the files that the upload leaves out, such as a virtual environment.
         paths = [one for path in self.paths for one in (self._in_upload(path), path) if one]
         self.paths = list(dict.fromkeys([_UPLOAD, *paths]))
-        if requirements := os.environ.get(_REQUIREMENTS_VARIABLE):  # They may name files in the upload that this one replaces.
+        if requirements := os.environ.get(
+            _REQUIREMENTS_VARIABLE
+        ):  # They may name files in the upload that this one replaces.
             described = json.loads(requirements)
             described["directory"] = self._in_upload(described["directory"]) or described["directory"]
             self.variables[_REQUIREMENTS_VARIABLE] = json.dumps(described, ensure_ascii=False)
         inherited = self.variables.get("PYTHONPATH", os.environ.get("PYTHONPATH"))
-        self.variables |= {"TROUPE_UPLOAD_PATH_V1": _UPLOAD, "PWD": _UPLOAD, "PYTHONPATH": os.pathsep.join(filter(None, (_UPLOAD, inherited)))}
+        self.variables |= {
+            "TROUPE_UPLOAD_PATH_V1": _UPLOAD,
+            "PWD": _UPLOAD,
+            "PYTHONPATH": os.pathsep.join(filter(None, (_UPLOAD, inherited))),
+        }
 
     def _add_packages(self, file: str, lines: list[str]) -> None:
         if not lines:
             return
         if _REQUIREMENTS_VARIABLE in os.environ:
-            raise ValueError("pip in runtime_env conflicts with the packages that this program has inherited, such as those of --pip; give only one")
+            raise ValueError(
+                "pip in runtime_env conflicts with the packages that this program has inherited, such as those of --pip; give only one"
+            )
         if self.working_dir:  # pip runs in the copy.
-            lines = [re.sub(r"(file:/*)?\$\{RAY_RUNTIME_ENV_CREATE_WORKING_DIR\}", ".", line) for line in lines]
+            lines = [
+                re.sub(r"(file:/*)?\$\{RAY_RUNTIME_ENV_CREATE_WORKING_DIR\}", ".", line) for line in lines
+            ]
         if file and (uploaded := self._in_upload(file)):
             file = os.path.relpath(uploaded, _UPLOAD)
-        described = json.dumps({"file": file, "directory": _UPLOAD if self.working_dir else os.getcwd(), "lines": lines}, ensure_ascii=False)
+        described = json.dumps(
+            {"file": file, "directory": _UPLOAD if self.working_dir else os.getcwd(), "lines": lines},
+            ensure_ascii=False,
+        )
         if len(described) > _MAX_REQUIREMENTS_BYTES:
-            raise ValueError(f"pip must have at most {_MAX_REQUIREMENTS_BYTES} bytes, got {len(described)}; name a file in working_dir with -r")
+            raise ValueError(
+                f"pip must have at most {_MAX_REQUIREMENTS_BYTES} bytes, got {len(described)}; name a file in working_dir with -r"
+            )
         self.executable = f"{_PACKAGES}/bin/python"
         installed = {*site.getsitepackages(), site.getusersitepackages()}
-        first = next((index for index, path in enumerate(self.paths) if path in installed or path.endswith("-packages")), len(self.paths))
+        first = next(
+            (
+                index
+                for index, path in enumerate(self.paths)
+                if path in installed or path.endswith("-packages")
+            ),
+            len(self.paths),
+        )
         self.paths.insert(first, f"{_PACKAGES}/lib/python{sysconfig.get_python_version()}/site-packages")
         path = self.variables.get("PATH", os.environ.get("PATH", os.defpath))
-        self.variables |= {_REQUIREMENTS_VARIABLE: described, "TROUPE_INTERPRETER_V1": sys.executable, "TROUPE_PIP_ENVIRONMENT": _PACKAGES,
-                           "VIRTUAL_ENV": _PACKAGES, "PATH": f"{_PACKAGES}/bin{os.pathsep}{path}"}
+        self.variables |= {
+            _REQUIREMENTS_VARIABLE: described,
+            "TROUPE_INTERPRETER_V1": sys.executable,
+            "TROUPE_PIP_ENVIRONMENT": _PACKAGES,
+            "VIRTUAL_ENV": _PACKAGES,
+            "PATH": f"{_PACKAGES}/bin{os.pathsep}{path}",
+        }

@@ -18,7 +18,14 @@ from .exceptions import _pack, _raise_packed, _Reduced
 T = TypeVar("T")
 
 
-def _retrying_only(classes: tuple[type[BaseException], ...], results: int, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
+def _retrying_only(
+    classes: tuple[type[BaseException], ...],
+    results: int,
+    function: Callable[..., Any],
+    /,
+    *args: Any,
+    **kwargs: Any,
+) -> Any:
     """The runtime retries every exception, so the others become results that raise when they are read."""
     try:
         return function(*args, **kwargs)
@@ -35,7 +42,13 @@ def _iterating(function: Callable[..., AsyncIterator[Any]], /, *args: Any, **kwa
     return iterate(function(*args, **kwargs))
 
 
-def _adapted(is_async: bool, retried: tuple[type[BaseException], ...] | None, results: int, assigned: dict[str, Any], function: Callable[..., Any]) -> Callable[..., Any]:
+def _adapted(
+    is_async: bool,
+    retried: tuple[type[BaseException], ...] | None,
+    results: int,
+    assigned: dict[str, Any],
+    function: Callable[..., Any],
+) -> Callable[..., Any]:
     """The worker applies the options, so that all of them share one definition."""
     if is_async:
         function = functools.partial(_iterating, function)
@@ -58,7 +71,9 @@ class _Definition:
             try:
                 self.exported = _native.session(), _native.export_function(self.function)
             except (TypeError, pickle.PicklingError) as error:
-                raise TypeError(f"cannot send {self.function!r} with the variables that it uses: {error}") from error
+                raise TypeError(
+                    f"cannot send {self.function!r} with the variables that it uses: {error}"
+                ) from error
         return self.exported[1]
 
     def __getstate__(self) -> dict[str, Any]:
@@ -87,7 +102,9 @@ class RemoteFunction(Generic[T]):
             connect()
             self._submit = self._prepare()
             # A soft affinity depends on the nodes at the time of each call.
-            self._session = -1 if getattr(self._given.get("scheduling_strategy"), "soft", False) else _native.session()
+            self._session = (
+                -1 if getattr(self._given.get("scheduling_strategy"), "soft", False) else _native.session()
+            )
         return self._submit(*args, **kwargs)
 
     def _remote(self, args: Any = None, kwargs: dict[str, Any] | None = None, **options: Any) -> Any:
@@ -102,14 +119,22 @@ class RemoteFunction(Generic[T]):
         if options.streams and options.retry_exceptions:
             raise ValueError("retry_exceptions is not an option of a generator")
         is_async = inspect.isasyncgenfunction(function)
-        retried = tuple(classes) if isinstance(classes := given.get("retry_exceptions"), list | tuple) and not options.streams else None
+        retried = (
+            tuple(classes)
+            if isinstance(classes := given.get("retry_exceptions"), list | tuple) and not options.streams
+            else None
+        )
         adapter = None
         if is_async or retried is not None or options.assignment:
-            adapter = _Definition(functools.partial(_adapted, is_async, retried, options.num_returns, options.assignment)).export()
+            adapter = _Definition(
+                functools.partial(_adapted, is_async, retried, options.num_returns, options.assignment)
+            ).export()
         return _native.Function(self._definition.export(), adapter, name, options).remote
 
     def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
-        raise TypeError(f"a remote function cannot be called directly; use {self.__name__}.remote() instead of {self.__name__}()")
+        raise TypeError(
+            f"a remote function cannot be called directly; use {self.__name__}.remote() instead of {self.__name__}()"
+        )
 
     def __getstate__(self) -> dict[str, Any]:
         return self.__dict__ | {"_session": -1, "_submit": None}
@@ -139,5 +164,7 @@ def remote(target: Any = None, /, **options: Any) -> Any:
     if not callable(target) or isinstance(target, ActorClass | RemoteFunction):
         raise TypeError(f"remote() takes a plain class or function, got {type(target).__name__}")
     if inspect.iscoroutinefunction(target):
-        raise ValueError("a remote function cannot be `async def`; call asyncio.run() in a plain function, or use an actor")
+        raise ValueError(
+            "a remote function cannot be `async def`; call asyncio.run() in a plain function, or use an actor"
+        )
     return RemoteFunction(_Definition(target), merged("a function", {}, options))

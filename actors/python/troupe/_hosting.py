@@ -23,7 +23,11 @@ def _terminate(self: object) -> None:
     exit_actor()
 
 
-BUILT_IN_METHODS: dict[str, Callable[..., Any]] = {"__ray_call__": _call, "__ray_ready__": _ready, "__ray_terminate__": _terminate}
+BUILT_IN_METHODS: dict[str, Callable[..., Any]] = {
+    "__ray_call__": _call,
+    "__ray_ready__": _ready,
+    "__ray_terminate__": _terminate,
+}
 
 
 def run_assigned(assigned: dict[str, Any], function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:

@@ -39,12 +39,16 @@ def get(refs: Any, *, timeout: float | None = None) -> Any:
 def put(value: T) -> ObjectRef[T]:
     """Stores a copy of the value. Readers on the same node share the memory of its large arrays."""
     if isinstance(value, ObjectRef):
-        raise TypeError("put() of an ObjectRef is not allowed; pass the reference itself, or put a list that contains it")
+        raise TypeError(
+            "put() of an ObjectRef is not allowed; pass the reference itself, or put a list that contains it"
+        )
     connect()
     return _native.put(value)
 
 
-def wait(refs: list[T], *, num_returns: int = 1, timeout: float | None = None, fetch_local: bool = True) -> tuple[list[T], list[T]]:
+def wait(
+    refs: list[T], *, num_returns: int = 1, timeout: float | None = None, fetch_local: bool = True
+) -> tuple[list[T], list[T]]:
     """Returns the first `num_returns` references that are ready, and the others. After the timeout, it returns fewer.
 
     A generator is ready when its next item is. Objects are fetched only by get(), whatever `fetch_local` is."""
@@ -53,7 +57,9 @@ def wait(refs: list[T], *, num_returns: int = 1, timeout: float | None = None, f
     if not refs:
         return [], []
     if not 1 <= num_returns <= len(refs):
-        raise ValueError(f"num_returns must be from 1 to the number of references, {len(refs)}, got {num_returns}")
+        raise ValueError(
+            f"num_returns must be from 1 to the number of references, {len(refs)}, got {num_returns}"
+        )
     if ObjectRefGenerator not in map(type, refs):
         return _native.wait(refs, num_returns, timeout)
     given = {one._stream.peek() if isinstance(one, ObjectRefGenerator) else one: one for one in refs}
@@ -63,14 +69,18 @@ def wait(refs: list[T], *, num_returns: int = 1, timeout: float | None = None, f
     return [given[ref] for ref in ready], [given[ref] for ref in others]
 
 
-def cancel(ref: ObjectRef[Any] | ObjectRefGenerator[Any], *, force: bool = False, recursive: bool = True) -> None:
+def cancel(
+    ref: ObjectRef[Any] | ObjectRefGenerator[Any], *, force: bool = False, recursive: bool = True
+) -> None:
     """Makes the call fail with TaskCancelledError, unless it has finished.
 
     Any process that has the reference may call this. A call that has not started never runs. A running function gets
     KeyboardInterrupt, and its process is killed if it has not returned after 5 s, or at once with `force`. A coroutine of an
     actor gets CancelledError, and other methods can poll is_canceled()."""
     if not recursive:
-        raise ValueError("recursive must be True, because the nested calls of a canceled call are always canceled")
+        raise ValueError(
+            "recursive must be True, because the nested calls of a canceled call are always canceled"
+        )
     if isinstance(ref, ObjectRefGenerator):
         ref._stream.cancel(bool(force))
     elif isinstance(ref, ObjectRef):
@@ -97,7 +107,9 @@ class _Notifier:
         self.awaited: queue.SimpleQueue[ObjectRef[Any]] | None = None
         if _native.is_worker() and not hosted_actor:
             self.awaited = queue.SimpleQueue()
-            threading.Thread(target=self.lend_cpus, args=[self.awaited], name="troupe-waits", daemon=True).start()
+            threading.Thread(
+                target=self.lend_cpus, args=[self.awaited], name="troupe-waits", daemon=True
+            ).start()
 
     @staticmethod
     def lend_cpus(awaited: queue.SimpleQueue[ObjectRef[Any]]) -> None:
@@ -122,7 +134,9 @@ def future_of(ref: ObjectRef[T]) -> concurrent.futures.Future[T]:
     import concurrent.futures
 
     with _Notifier.lock:
-        notifier = _Notifier.of_process.get(os.getpid()) or _Notifier.of_process.setdefault(os.getpid(), _Notifier())
+        notifier = _Notifier.of_process.get(os.getpid()) or _Notifier.of_process.setdefault(
+            os.getpid(), _Notifier()
+        )
     future: concurrent.futures.Future[T] = concurrent.futures.Future()
     tag = next(notifier.tags)
     notifier.waiting[tag] = ref, future
@@ -178,4 +192,6 @@ class ObjectRefGenerator(Generic[T]):
         return ref
 
     def __reduce__(self) -> Any:
-        raise TypeError("an ObjectRefGenerator cannot be passed to another process; pass the references that it yields")
+        raise TypeError(
+            "an ObjectRefGenerator cannot be passed to another process; pass the references that it yields"
+        )

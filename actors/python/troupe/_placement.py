@@ -8,7 +8,17 @@ from typing import Any
 
 from . import _native
 from ._cluster import with_names_of_ray, with_node_labels
-from ._runtime import RESOURCE_NAMES, Id, assignment, connect, full_name, kept_until_shutdown, named_head, receive, split_name
+from ._runtime import (
+    RESOURCE_NAMES,
+    Id,
+    assignment,
+    connect,
+    full_name,
+    kept_until_shutdown,
+    named_head,
+    receive,
+    split_name,
+)
 from .exceptions import GetTimeoutError, NotFoundError
 
 _STRATEGIES = "PACK", "SPREAD", "STRICT_PACK", "STRICT_SPREAD"
@@ -80,15 +90,26 @@ class NodeAffinitySchedulingStrategy:
             raise ValueError(f"node_id must be the NodeID of a node, got {self.node_id!r}")
 
 
-def placement_group(bundles: Sequence[Mapping[str, float]], strategy: str = "PACK", name: str = "", lifetime: str | None = None) -> PlacementGroup:
+def placement_group(
+    bundles: Sequence[Mapping[str, float]],
+    strategy: str = "PACK",
+    name: str = "",
+    lifetime: str | None = None,
+) -> PlacementGroup:
     """Reserves all bundles, such as {"CPU": 2, "GPU": 1}, or none. They stay reserved until the group is removed or its creator exits."""
     if lifetime not in (None, "detached"):
         raise ValueError(f'lifetime must be None or "detached", got {lifetime!r}')
     if not bundles or not all(isinstance(bundle, Mapping) and any(bundle.values()) for bundle in bundles):
         raise ValueError(f"bundles must be a list of dicts that each have a resource, got {bundles!r}")
     connect()
-    amounts = [with_node_labels({RESOURCE_NAMES.get(name, name): amount for name, amount in bundle.items()}) for bundle in bundles]
-    group = PlacementGroup(_native.Gang(amounts, strategy, full_name(name), lifetime == "detached"), [dict(bundle) for bundle in bundles])
+    amounts = [
+        with_node_labels({RESOURCE_NAMES.get(name, name): amount for name, amount in bundle.items()})
+        for bundle in bundles
+    ]
+    group = PlacementGroup(
+        _native.Gang(amounts, strategy, full_name(name), lifetime == "detached"),
+        [dict(bundle) for bundle in bundles],
+    )
     kept_until_shutdown[group.id] = group
     return group
 
@@ -110,13 +131,24 @@ def get_placement_group(placement_group_name: str) -> PlacementGroup:
     connect()
     for group, name, _, bundles, _, _ in receive(_native.gangs(named_head())):
         if name and name == full_name(placement_group_name):
-            return PlacementGroup(_native.gang_with_id(int(group), len(bundles)), [with_names_of_ray(bundle) for bundle in bundles])
+            return PlacementGroup(
+                _native.gang_with_id(int(group), len(bundles)),
+                [with_names_of_ray(bundle) for bundle in bundles],
+            )
     raise NotFoundError(f"there is no placement group with the name {placement_group_name!r}")
 
 
-def _entry(group: str, name: str, strategy: str | None, bundles: list[dict[str, float]], state: str, nodes: list[str]) -> dict[str, Any]:
-    return {"placement_group_id": group, "name": split_name(name)[1], "strategy": strategy, "state": state, "bundles": dict(enumerate(bundles)),
-            "bundles_to_node_id": dict(enumerate(nodes or [""] * len(bundles)))}
+def _entry(
+    group: str, name: str, strategy: str | None, bundles: list[dict[str, float]], state: str, nodes: list[str]
+) -> dict[str, Any]:
+    return {
+        "placement_group_id": group,
+        "name": split_name(name)[1],
+        "strategy": strategy,
+        "state": state,
+        "bundles": dict(enumerate(bundles)),
+        "bundles_to_node_id": dict(enumerate(nodes or [""] * len(bundles))),
+    }
 
 
 def placement_group_table(placement_group: PlacementGroup | str | None = None) -> dict[str, Any]:
@@ -124,8 +156,17 @@ def placement_group_table(placement_group: PlacementGroup | str | None = None) -
 
     The keys are placement_group_id, name, strategy, state (PENDING, CREATED or REMOVED), bundles and bundles_to_node_id."""
     connect()
-    table = {group: _entry(group, name, _STRATEGIES[strategy], [with_names_of_ray(one) for one in bundles], "CREATED" if is_placed else "PENDING", nodes)
-             for group, name, strategy, bundles, is_placed, nodes in receive(_native.gangs(named_head()))}
+    table = {
+        group: _entry(
+            group,
+            name,
+            _STRATEGIES[strategy],
+            [with_names_of_ray(one) for one in bundles],
+            "CREATED" if is_placed else "PENDING",
+            nodes,
+        )
+        for group, name, strategy, bundles, is_placed, nodes in receive(_native.gangs(named_head()))
+    }
     if placement_group is None:
         return table
     key = placement_group.id if isinstance(placement_group, PlacementGroup) else placement_group
@@ -135,4 +176,6 @@ def placement_group_table(placement_group: PlacementGroup | str | None = None) -
         return entry
     # In a batch job, a group may be a part of the job's reservation, which is what the head lists.
     nodes = known._gang.nodes() if entry["state"] == "CREATED" else []
-    return _entry(key, "", entry["strategy"], known.bundle_specs, entry["state"], nodes) | {"name": entry["name"]}
+    return _entry(key, "", entry["strategy"], known.bundle_specs, entry["state"], nodes) | {
+        "name": entry["name"]
+    }

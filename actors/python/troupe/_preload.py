@@ -22,8 +22,19 @@ _WITHOUT_LIBRARIES = sys.stdlib_module_names | {"__main__", "cloudpickle", "trou
 _MAX_SEARCHED_MODULES = 2000
 # The verified libraries do not read these at import. PyTorch and scikit-learn set some of them by themselves.
 _HARMLESS_VARIABLES = {
-    "CUDA_VISIBLE_DEVICES", "RANK", "LOCAL_RANK", "WORLD_SIZE", "LOCAL_WORLD_SIZE", "MASTER_ADDR", "MASTER_PORT", "PYTHONPATH", "PYTEST_CURRENT_TEST",
-    "CUDA_MODULE_LOADING", "TORCHINDUCTOR_CACHE_DIR", "KMP_DUPLICATE_LIB_OK", "KMP_INIT_AT_FORK",
+    "CUDA_VISIBLE_DEVICES",
+    "RANK",
+    "LOCAL_RANK",
+    "WORLD_SIZE",
+    "LOCAL_WORLD_SIZE",
+    "MASTER_ADDR",
+    "MASTER_PORT",
+    "PYTHONPATH",
+    "PYTEST_CURRENT_TEST",
+    "CUDA_MODULE_LOADING",
+    "TORCHINDUCTOR_CACHE_DIR",
+    "KMP_DUPLICATE_LIB_OK",
+    "KMP_INIT_AT_FORK",
 }
 
 _variables_at_start: dict[str, str] = {}
@@ -34,7 +45,9 @@ _loaded: list[str] = []  # What the template of this process has imported.
 def variables_for(preload: Sequence[str] | None) -> dict[str, str]:
     if preload is None:
         return {}
-    if not isinstance(preload, list | tuple) or not all(isinstance(name, str) and all(map(str.isidentifier, name.split("."))) for name in preload):
+    if not isinstance(preload, list | tuple) or not all(
+        isinstance(name, str) and all(map(str.isidentifier, name.split("."))) for name in preload
+    ):
         raise ValueError(f"preload must be a list of module names, got {preload!r}")
     return {_NAMED_VARIABLE: ",".join(preload)}
 
@@ -49,7 +62,11 @@ def _module_of(value: object) -> str:
     if issubclass(kind, types.ModuleType):
         name = object.__getattribute__(value, "__dict__").get("__name__")
     else:
-        name = getattr(value if issubclass(kind, type | types.FunctionType | types.BuiltinFunctionType) else kind, "__module__", None)
+        name = getattr(
+            value if issubclass(kind, type | types.FunctionType | types.BuiltinFunctionType) else kind,
+            "__module__",
+            None,
+        )
     return name if isinstance(name, str) else "builtins"
 
 
@@ -64,8 +81,13 @@ def _imported_by(start: str) -> frozenset[str]:
             break
         if _root(name) in _VERIFIED:
             found.add(_root(name))
-        elif _root(name) not in _WITHOUT_LIBRARIES and issubclass(type(module := sys.modules.get(name)), types.ModuleType):
-            others = {name.rpartition(".")[0], *map(_module_of, list(object.__getattribute__(module, "__dict__").values()))} - known
+        elif _root(name) not in _WITHOUT_LIBRARIES and issubclass(
+            type(module := sys.modules.get(name)), types.ModuleType
+        ):
+            others = {
+                name.rpartition(".")[0],
+                *map(_module_of, list(object.__getattribute__(module, "__dict__").values())),
+            } - known
             known |= others
             names += others
     return frozenset(found)
@@ -81,7 +103,12 @@ def _code_of(value: object) -> Iterator[types.CodeType]:
     elif isinstance(value, types.FunctionType):
         yield from _code_of(value.__code__)
     elif isinstance(value, type):
-        for member in (member for base in value.__mro__ for member in vars(base).values() if type(member) is types.FunctionType):
+        for member in (
+            member
+            for base in value.__mro__
+            for member in vars(base).values()
+            if type(member) is types.FunctionType
+        ):
             yield from _code_of(member)
 
 
@@ -91,12 +118,21 @@ def _libraries_in(seen: dict[int, object]) -> set[str]:
     # Code that uses the environment may delay an import in order to set variables for it.
     if not any(name in one.co_names for one in code for name in ("environ", "putenv")):
         importing = (one for one in code if any(_root(name) in _VERIFIED for name in one.co_names))
-        libraries |= {_root(step.argval) for one in importing for step in dis.get_instructions(one) if step.opname == "IMPORT_NAME"}
+        libraries |= {
+            _root(step.argval)
+            for one in importing
+            for step in dis.get_instructions(one)
+            if step.opname == "IMPORT_NAME"
+        }
     return libraries
 
 
 def _relevant_variables() -> dict[str, str]:
-    return {name: value for name, value in os.environ.items() if name not in _HARMLESS_VARIABLES and not name.startswith("TROUPE_")}
+    return {
+        name: value
+        for name, value in os.environ.items()
+        if name not in _HARMLESS_VARIABLES and not name.startswith("TROUPE_")
+    }
 
 
 def note_variables() -> None:
@@ -125,8 +161,16 @@ def for_functions(seen: dict[int, object]) -> str:
 def for_trials(seen: dict[int, object]) -> str:
     """Each trial has a new process, in which the first optimizer of PyTorch would spend seconds on importing its compiler."""
     modules = for_functions(seen)
-    uses_optimizer = any(_module_of(value).startswith("torch.optim") or any("optim" in code.co_names for code in _code_of(value)) for value in seen.values())
-    return ",".join(filter(None, (modules, "torch._dynamo" if modules == "torch" and uses_optimizer else "", "troupe.tune")))
+    uses_optimizer = any(
+        _module_of(value).startswith("torch.optim")
+        or any("optim" in code.co_names for code in _code_of(value))
+        for value in seen.values()
+    )
+    return ",".join(
+        filter(
+            None, (modules, "torch._dynamo" if modules == "torch" and uses_optimizer else "", "troupe.tune")
+        )
+    )
 
 
 def variables_for_ranks() -> dict[str, str]:
@@ -151,10 +195,23 @@ def _has_own_random_state(names: list[str], state_before: object) -> bool:
         return True
     if numpy and getattr(numpy.mtrand._rand._bit_generator, "_seed_seq", True) is None:
         return True
-    kinds: tuple[Any, ...] = (random.Random, *((numpy.Generator, numpy.RandomState) if numpy else ()), *((torch.Generator,) if torch else ()))
-    reseeded = (getattr(random.random, "__self__", None), numpy and numpy.mtrand._rand, torch and torch.default_generator)
+    kinds: tuple[Any, ...] = (
+        random.Random,
+        *((numpy.Generator, numpy.RandomState) if numpy else ()),
+        *((torch.Generator,) if torch else ()),
+    )
+    reseeded = (
+        getattr(random.random, "__self__", None),
+        numpy and numpy.mtrand._rand,
+        torch and torch.default_generator,
+    )
     own = {_root(name) for name in names} - set(_VERIFIED)
-    values = (value for name, module in list(sys.modules.items()) if _root(name) in own for value in getattr(module, "__dict__", {}).values())
+    values = (
+        value
+        for name, module in list(sys.modules.items())
+        if _root(name) in own
+        for value in getattr(module, "__dict__", {}).values()
+    )
     return any(type(value) in kinds and all(value is not one for one in reseeded) for value in values)
 
 
@@ -166,7 +223,9 @@ def load(modules: str) -> str:
         for name in names:
             importlib.import_module(name)
     except BaseException as error:
-        if is_named or not (isinstance(error, ModuleNotFoundError) and error.name in names):  # The code may do without it.
+        if is_named or not (
+            isinstance(error, ModuleNotFoundError) and error.name in names
+        ):  # The code may do without it.
             return ascii(error)
     gc.freeze()  # A collection in a worker would copy the pages of all these objects.
     gc.enable()

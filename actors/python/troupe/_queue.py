@@ -33,7 +33,9 @@ class _Items:
         return self.items.qsize()
 
     async def put(self, item: Any, timeout: float | None = None) -> bool:
-        return self.put_batch([item]) or (timeout != 0 and await self._within(timeout, self.items.put(item)) is not None)
+        return self.put_batch([item]) or (
+            timeout != 0 and await self._within(timeout, self.items.put(item)) is not None
+        )
 
     async def get(self, timeout: float | None = None) -> list[Any] | None:
         return self.get_batch(1) or (None if timeout == 0 else await self._within(timeout, self.items.get()))

@@ -20,7 +20,7 @@ _STARTUP = os.path.join(os.path.dirname(__file__), "ray", "startup")
 
 
 def missing(name: str) -> str:
-    return f"troupe.ray, which stands in for Ray in this program, does not provide {name}; see \"Coming from Ray\" in Troupe's manual"
+    return f'troupe.ray, which stands in for Ray in this program, does not provide {name}; see "Coming from Ray" in Troupe\'s manual'
 
 
 def _library(relative: str) -> str | None:
@@ -53,7 +53,9 @@ class _Alias:
 class _Finder:
     answers_ray = False
 
-    def find_spec(self, name: str, path: object = None, target: object = None) -> importlib.machinery.ModuleSpec | None:
+    def find_spec(
+        self, name: str, path: object = None, target: object = None
+    ) -> importlib.machinery.ModuleSpec | None:
         is_own = name.startswith(f"{PACKAGE}.")
         if not is_own and not (self.answers_ray and name.partition(".")[0] == "ray"):
             return None

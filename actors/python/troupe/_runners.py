@@ -72,7 +72,11 @@ class Items:
             if self.iterator is None:
                 items = self.start()
                 self.iterator = aiter(items) if hasattr(items, "__aiter__") else iter(items)
-            return next(self.iterator, _END) if isinstance(self.iterator, Iterator) else anext(self.iterator, _END)
+            return (
+                next(self.iterator, _END)
+                if isinstance(self.iterator, Iterator)
+                else anext(self.iterator, _END)
+            )
 
     def request(self, reply: _native.Reply) -> None:
         self.step = self.runner.call(self.advance, (), {}, reply)
@@ -99,7 +103,13 @@ class Runner(abc.ABC):
         return make()
 
     @abc.abstractmethod
-    def call(self, method: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any], reply: _native.Reply | None) -> Work: ...
+    def call(
+        self,
+        method: Callable[..., Any],
+        args: tuple[Any, ...],
+        kwargs: dict[str, Any],
+        reply: _native.Reply | None,
+    ) -> Work: ...
 
     def stream(self, method: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]) -> Items:
         return Items(self, lambda: method(*args, **kwargs))
@@ -109,7 +119,13 @@ class ThreadRunner(Runner):
     def __init__(self, threads: int) -> None:
         self.pool = concurrent.futures.ThreadPoolExecutor(threads, "troupe-actor")
 
-    def call(self, method: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any], reply: _native.Reply | None) -> Work:
+    def call(
+        self,
+        method: Callable[..., Any],
+        args: tuple[Any, ...],
+        kwargs: dict[str, Any],
+        reply: _native.Reply | None,
+    ) -> Work:
         def run() -> None:
             try:
                 answer(reply, method(*args, **kwargs))
@@ -140,12 +156,23 @@ class LoopRunner(Runner):
         self.loop.call_soon_threadsafe(run)
         return made.result()
 
-    def call(self, method: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any], reply: _native.Reply | None) -> Work:
+    def call(
+        self,
+        method: Callable[..., Any],
+        args: tuple[Any, ...],
+        kwargs: dict[str, Any],
+        reply: _native.Reply | None,
+    ) -> Work:
         async def run() -> None:
             self.tasks.add(task := asyncio.current_task())
             try:
                 result = method(*args, **kwargs)
-                answer(reply, await result if inspect.isawaitable(result) and not isinstance(result, _native.ObjectRef) else result)
+                answer(
+                    reply,
+                    await result
+                    if inspect.isawaitable(result) and not isinstance(result, _native.ObjectRef)
+                    else result,
+                )
             except BaseException as error:
                 if reply:
                     reply.reject(error)

@@ -22,7 +22,9 @@ def refuse(settings: Any, names: str) -> None:
     for field in dataclasses.fields(settings):
         value = getattr(settings, field.name)
         if field.name in names.split() and value is not None and value not in (field.default, [], {}):
-            raise ValueError(f"Troupe does not support the argument {field.name} of {type(settings).__name__}, got {value!r}; leave it out")
+            raise ValueError(
+                f"Troupe does not support the argument {field.name} of {type(settings).__name__}, got {value!r}; leave it out"
+            )
 
 
 def check_count(name: str, value: object, minimum: int) -> None:
@@ -46,7 +48,11 @@ def flattened(values: Mapping[Any, Any], prefix: str = "") -> Metrics:
     """Joins the keys of nested dicts with slashes."""
     flat: Metrics = {}
     for key, value in values.items():
-        flat |= flattened(value, f"{prefix}{key}/") if isinstance(value, Mapping) and value else {f"{prefix}{key}": value}
+        flat |= (
+            flattened(value, f"{prefix}{key}/")
+            if isinstance(value, Mapping) and value
+            else {f"{prefix}{key}": value}
+        )
     return flat
 
 
@@ -54,7 +60,9 @@ def data_frame(rows: list[Metrics]) -> Any:
     try:
         import pandas
     except ImportError as error:
-        raise ImportError("data frames of results need pandas; install it with `pip install pandas`") from error
+        raise ImportError(
+            "data frames of results need pandas; install it with `pip install pandas`"
+        ) from error
     return pandas.DataFrame([flattened(row) for row in rows])
 
 
@@ -125,11 +133,16 @@ class CheckpointConfig:
 
     def kept(self, checkpoints: list[tuple[Checkpoint, Metrics]]) -> list[tuple[Checkpoint, Metrics]]:
         """Takes checkpoints in the order of their reports. Returns the `num_to_keep` best ones, the worst first."""
+
         def score(entry: tuple[Checkpoint, Metrics]) -> tuple[bool, float]:
             value = float(flattened(entry[1]).get(self.checkpoint_score_attribute or "", "nan"))
-            return (True, value if self.checkpoint_score_order == "max" else -value) if value == value else (False, 0)
+            return (
+                (True, value if self.checkpoint_score_order == "max" else -value)
+                if value == value
+                else (False, 0)
+            )
 
-        return sorted(checkpoints, key=score)[-(self.num_to_keep or len(checkpoints)):]
+        return sorted(checkpoints, key=score)[-(self.num_to_keep or len(checkpoints)) :]
 
 
 @dataclasses.dataclass
@@ -210,10 +223,16 @@ class Result:
     def get_best_checkpoint(self, metric: str, mode: str) -> Checkpoint:
         """Returns the kept checkpoint with the best value of the metric. `mode` is "min" or "max". Raises RuntimeError if none has the metric."""
         check_mode(mode)
-        scored = [(flattened(metrics).get(metric), checkpoint) for checkpoint, metrics in self.best_checkpoints]
-        valid: list[tuple[Any, Checkpoint]] = [(score, checkpoint) for score, checkpoint in scored if score is not None and score == score]
+        scored = [
+            (flattened(metrics).get(metric), checkpoint) for checkpoint, metrics in self.best_checkpoints
+        ]
+        valid: list[tuple[Any, Checkpoint]] = [
+            (score, checkpoint) for score, checkpoint in scored if score is not None and score == score
+        ]
         if not valid:
-            raise RuntimeError(f"none of the {len(scored)} checkpoints in {self.path} was reported with the metric {metric}")
+            raise RuntimeError(
+                f"none of the {len(scored)} checkpoints in {self.path} was reported with the metric {metric}"
+            )
         return (max if mode == "max" else min)(valid, key=lambda entry: float(entry[0]))[1]
 
     def __repr__(self) -> str:

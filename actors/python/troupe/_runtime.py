@@ -21,15 +21,21 @@ COMMAND = str(Path(__file__).parent / "bin" / "troupe")
 PYTHON_VERSION = f"{sys.version_info.major}.{sys.version_info.minor}"
 RESOURCE_NAMES = {"CPU": "cpu", "GPU": "gpu"}
 # Workers import modules from the same directories as the driver.
-_WORKER_CODE = "import sys; sys.path[:] = sys.argv[2:]; import troupe._worker; troupe._worker.main(sys.argv[1])"
+_WORKER_CODE = (
+    "import sys; sys.path[:] = sys.argv[2:]; import troupe._worker; troupe._worker.main(sys.argv[1])"
+)
 # The .pth files of a virtual environment for `pip` may have added further directories.
-_WORKER_CODE_WITH_PACKAGES = _WORKER_CODE.replace("sys.argv[2:]", "dict.fromkeys(filter(None, sys.argv[2:] + sys.path))")
+_WORKER_CODE_WITH_PACKAGES = _WORKER_CODE.replace(
+    "sys.argv[2:]", "dict.fromkeys(filter(None, sys.argv[2:] + sys.path))"
+)
 
 _lock = threading.RLock()
 _exiting = threading.Event()
 kept_until_shutdown: dict[str, object] = {}
 hosted_actor: dict[str, Any] = {}  # The identity of this process's actor, for all of its threads.
-assignment: dict[str, Any] = {}  # The `resources` other than CPUs and the `group` of this worker, and whether that `captures` its children.
+assignment: dict[
+    str, Any
+] = {}  # The `resources` other than CPUs and the `group` of this worker, and whether that `captures` its children.
 _session: dict[str, str] = {}
 _SEPARATOR = "::"
 
@@ -88,9 +94,18 @@ def connect() -> None:
         implicit_init[0](ignore_reinit_error=True)
 
 
-def init(address: str | None = None, *, num_cpus: float | None = None, num_gpus: int | None = None, resources: Mapping[str, float] | None = None,
-         object_store_memory: int | None = None, ignore_reinit_error: bool = False, runtime_env: Mapping[str, Any] | None = None,
-         preload: Sequence[str] | None = None, namespace: str | None = None) -> None:
+def init(
+    address: str | None = None,
+    *,
+    num_cpus: float | None = None,
+    num_gpus: int | None = None,
+    resources: Mapping[str, float] | None = None,
+    object_store_memory: int | None = None,
+    ignore_reinit_error: bool = False,
+    runtime_env: Mapping[str, Any] | None = None,
+    preload: Sequence[str] | None = None,
+    namespace: str | None = None,
+) -> None:
     """Connects to a cluster. The first call of any other function does so too.
 
     `address` is the head's HOST:PORT, "auto" for the current cluster, or "local" for a new cluster on this machine. Without
@@ -104,34 +119,68 @@ def init(address: str | None = None, *, num_cpus: float | None = None, num_gpus:
     PyTorch, for the actors and functions that use them. An empty list preloads nothing.
 
     The names of actors and placement groups are visible only in their `namespace` (default: the one without a name)."""
-    start_session(address, num_cpus, num_gpus, resources, object_store_memory, ignore_reinit_error, runtime_env, namespace, _preload.variables_for(preload), {})
+    start_session(
+        address,
+        num_cpus,
+        num_gpus,
+        resources,
+        object_store_memory,
+        ignore_reinit_error,
+        runtime_env,
+        namespace,
+        _preload.variables_for(preload),
+        {},
+    )
 
 
-implicit_init: list[Callable[..., object]] = [init]  # troupe.ray replaces it with one that has Ray's defaults.
+implicit_init: list[Callable[..., object]] = [
+    init
+]  # troupe.ray replaces it with one that has Ray's defaults.
 
 
-def start_session(address: str | None, num_cpus: float | None, num_gpus: int | None, resources: Mapping[str, float] | None, object_store_memory: int | None,
-                  ignore_reinit_error: bool, runtime_env: Mapping[str, Any] | None, namespace: str | None, variables: Mapping[str, str],
-                  defaults: Mapping[str, str]) -> None:
+def start_session(
+    address: str | None,
+    num_cpus: float | None,
+    num_gpus: int | None,
+    resources: Mapping[str, float] | None,
+    object_store_memory: int | None,
+    ignore_reinit_error: bool,
+    runtime_env: Mapping[str, Any] | None,
+    namespace: str | None,
+    variables: Mapping[str, str],
+    defaults: Mapping[str, str],
+) -> None:
     """The workers get the `variables`, and those of the `defaults` that neither the runtime_env nor this process has."""
-    sizes = {"--cpus": num_cpus, "--gpus": num_gpus, "--object-memory": object_store_memory and int(object_store_memory)}
+    sizes = {
+        "--cpus": num_cpus,
+        "--gpus": num_gpus,
+        "--object-memory": object_store_memory and int(object_store_memory),
+    }
     local = [f"{flag}={amount}" for flag, amount in sizes.items() if amount is not None]
     local += [f"--resource={name}={amount}" for name, amount in (resources or {}).items()]
     named = address or os.environ.get("TROUPE_HEAD")
     if local and named and named != "local":
-        raise ValueError(f'num_cpus, num_gpus, resources and object_store_memory describe a new cluster, but the address is "{named}"; '
-                         'leave them out, or pass address="local"')
+        raise ValueError(
+            f'num_cpus, num_gpus, resources and object_store_memory describe a new cluster, but the address is "{named}"; '
+            'leave them out, or pass address="local"'
+        )
     with _lock:
         if is_initialized():
             if ignore_reinit_error:
                 return
-            raise RuntimeError("troupe.init() has already been called; call troupe.shutdown() first, or pass ignore_reinit_error=True")
+            raise RuntimeError(
+                "troupe.init() has already been called; call troupe.shutdown() first, or pass ignore_reinit_error=True"
+            )
         if _exiting.is_set():
             raise RuntimeError("Python is exiting, so Troupe cannot connect to a cluster any more")
         workers = Workers.of(runtime_env)
         # A worker has no terminal.
         defaults = {"PYTHONBREAKPOINT": "troupe.debugger.set_trace", **defaults}
-        workers.variables = {name: value for name, value in defaults.items() if name not in os.environ} | workers.variables | dict(variables)
+        workers.variables = (
+            {name: value for name, value in defaults.items() if name not in os.environ}
+            | workers.variables
+            | dict(variables)
+        )
         if namespace is not None:
             workers.variables[NAMESPACE_VARIABLE] = check_namespace(namespace)
         code = _WORKER_CODE_WITH_PACKAGES if workers.has_packages else _WORKER_CODE
@@ -144,7 +193,17 @@ def start_session(address: str | None, num_cpus: float | None, num_gpus: int | N
         _session["head"] = "" if address in (None, "auto") else str(address)
         _preload.note_variables()
         with workers.directory_to_upload(receive) as upload:
-            receive(_native.start(command, job_name, COMMAND, address or "", local, workers.begin_session(), os.fsencode(upload)))
+            receive(
+                _native.start(
+                    command,
+                    job_name,
+                    COMMAND,
+                    address or "",
+                    local,
+                    workers.begin_session(),
+                    os.fsencode(upload),
+                )
+            )
 
 
 def shutdown() -> None:

@@ -67,20 +67,44 @@ def _reduce_tensor(torch: Any, tensor: Any) -> tuple[Any, ...] | None:
     """Keeps the strides, as PyTorch's own pickles do. Returns None for a tensor that PyTorch has to pickle."""
     import ctypes
 
-    if tensor.device.type != "cpu" or tensor.layout != torch.strided or tensor.__dict__ or tensor.is_quantized or tensor.is_nested:
+    if (
+        tensor.device.type != "cpu"
+        or tensor.layout != torch.strided
+        or tensor.__dict__
+        or tensor.is_quantized
+        or tensor.is_nested
+    ):
         return None
     if tensor.requires_grad:
         return _requiring_gradients, (tensor.detach(),)
-    if tensor.is_conj() or tensor.is_neg() or any(getattr(tensor, "names", ())) or (tensor.numel() and not tensor.data_ptr()):
+    if (
+        tensor.is_conj()
+        or tensor.is_neg()
+        or any(getattr(tensor, "names", ()))
+        or (tensor.numel() and not tensor.data_ptr())
+    ):
         return None
     shape, strides = tuple(tensor.shape), tensor.stride()
-    span = 1 + sum((size - 1) * stride for size, stride in zip(shape, strides, strict=True)) if tensor.numel() else 0
+    span = (
+        1 + sum((size - 1) * stride for size, stride in zip(shape, strides, strict=True))
+        if tensor.numel()
+        else 0
+    )
     if span * tensor.element_size() < _MIN_STORED_BYTES:
-        return _tensor_of, (ctypes.string_at(tensor.data_ptr(), span * tensor.element_size()), tensor.dtype, shape, strides)
-    if span > 2 * tensor.numel() and all(strides):  # The gaps, such as the other columns of a matrix, are not sent.
+        return _tensor_of, (
+            ctypes.string_at(tensor.data_ptr(), span * tensor.element_size()),
+            tensor.dtype,
+            shape,
+            strides,
+        )
+    if span > 2 * tensor.numel() and all(
+        strides
+    ):  # The gaps, such as the other columns of a matrix, are not sent.
         return _spread_out, (tensor.contiguous(), strides)
-    if strides == tuple(math.prod(shape[axis + 1:]) for axis in range(len(shape))):
-        reduced = _native.reduce_torch_tensor(tensor)  # With its own dtype and shape, C++ can read the object too.
+    if strides == tuple(math.prod(shape[axis + 1 :]) for axis in range(len(shape))):
+        reduced = _native.reduce_torch_tensor(
+            tensor
+        )  # With its own dtype and shape, C++ can read the object too.
         if reduced or (tensor.dtype == torch.uint8 and len(shape) == 1):
             return reduced
     return _with_layout, (tensor.as_strided((span,), (1,)).view(torch.uint8), tensor.dtype, shape, strides)
@@ -91,8 +115,14 @@ class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
         if type(value) is types.CodeType:  # cloudpickle drops the name, which tracebacks need.
             return _with_file_name, (self.dispatch_table[types.CodeType](value), value.co_filename)
         kind = type(value)
-        if issubclass(kind, types.ModuleType) and kind is not types.ModuleType and sys.modules.get(value.__name__) is value:
-            return importlib.import_module, (value.__name__,)  # cloudpickle refuses such modules as torch.backends.
+        if (
+            issubclass(kind, types.ModuleType)
+            and kind is not types.ModuleType
+            and sys.modules.get(value.__name__) is value
+        ):
+            return importlib.import_module, (
+                value.__name__,
+            )  # cloudpickle refuses such modules as torch.backends.
         torch = sys.modules.get("torch")
         if kind is getattr(torch, "Tensor", None) and (reduced := _reduce_tensor(torch, value)):
             return reduced
@@ -123,8 +153,14 @@ def dumps(value: Any, buffers: list[pickle.PickleBuffer], seen: dict[int, object
     if seen is not None:
         pickler: _Pickler = _SurveyingPickler(file, protocol=5, buffer_callback=buffers.append)
         pickler.seen = seen
-    elif type(value) is getattr(sys.modules.get("numpy"), "ndarray", None) and value.dtype.isbuiltin == 1 and not value.dtype.hasobject:
-        return pickle.dumps(value, 5, buffer_callback=buffers.append)  # It takes a fraction of cloudpickle's time.
+    elif (
+        type(value) is getattr(sys.modules.get("numpy"), "ndarray", None)
+        and value.dtype.isbuiltin == 1
+        and not value.dtype.hasobject
+    ):
+        return pickle.dumps(
+            value, 5, buffer_callback=buffers.append
+        )  # It takes a fraction of cloudpickle's time.
     else:
         pickler = _Pickler(file, protocol=5, buffer_callback=buffers.append)
     pickler.dump(value)

@@ -22,9 +22,13 @@ if TYPE_CHECKING:
 
 def main(drivers_version: str) -> None:
     if drivers_version != _runtime.PYTHON_VERSION:
-        sys.exit(f"troupe: {sys.executable} is Python {_runtime.PYTHON_VERSION} on this node, but the driver runs Python {drivers_version}")
+        sys.exit(
+            f"troupe: {sys.executable} is Python {_runtime.PYTHON_VERSION} on this node, but the driver runs Python {drivers_version}"
+        )
     sys.argv[:] = [""]
-    sys.path[:0] = [os.path.abspath(path) for path in os.environ.get(PATH_VARIABLE, "").split(os.pathsep) if path]
+    sys.path[:0] = [
+        os.path.abspath(path) for path in os.environ.get(PATH_VARIABLE, "").split(os.pathsep) if path
+    ]
     _native.run_worker()
 
 
@@ -49,17 +53,26 @@ def _interrupt(_: int, frame: FrameType | None) -> None:
 
 def describe_stacks() -> str:
     frames = [frame for thread, frame in sys._current_frames().items() if thread != threading.get_ident()]
-    text = "".join(f"Python thread (most recent call last):\n{''.join(traceback.format_stack(frame))}\n" for frame in frames)
+    text = "".join(
+        f"Python thread (most recent call last):\n{''.join(traceback.format_stack(frame))}\n"
+        for frame in frames
+    )
     return text.encode(errors="backslashreplace").decode()
 
 
 class Host:
     """Constructs and owns the actor of this process."""
 
-    def __init__(self, cls: type, description: str, is_async: bool, concurrency: int, /, *args: Any, **kwargs: Any) -> None:
+    def __init__(
+        self, cls: type, description: str, is_async: bool, concurrency: int, /, *args: Any, **kwargs: Any
+    ) -> None:
         identity = _native.identity()
         own = Description(**json.loads(description))
-        _runtime.hosted_actor.update(identity, actor_name=own.name, _handle=ActorHandle(_native.actor_with_id(identity["actor_id"], b""), own))
+        _runtime.hosted_actor.update(
+            identity,
+            actor_name=own.name,
+            _handle=ActorHandle(_native.actor_with_id(identity["actor_id"], b""), own),
+        )
         self.methods = own.methods
         self.description = description
         self.concurrency = concurrency
@@ -72,7 +85,9 @@ class Host:
             from ._runners import LoopRunner, ThreadRunner
 
             self.runner = LoopRunner() if is_async else ThreadRunner(concurrency)
-        self.instance = self.runner.construct(lambda: cls(*args, **kwargs)) if self.runner else cls(*args, **kwargs)
+        self.instance = (
+            self.runner.construct(lambda: cls(*args, **kwargs)) if self.runner else cls(*args, **kwargs)
+        )
 
     def method_for_cpp(self, name: str, streams: bool) -> Any:
         """The caller may be another user, so it reaches only the methods of the class."""

@@ -52,8 +52,12 @@ def set_trace(*, header: str | None = None) -> None:
         listener.bind(path := os.path.join(private, "pdb"))
         listener.listen(1)
         listener.settimeout(_WAIT_SECONDS)
-        print(f"troupe: breakpoint() at {caller.f_code.co_filename}:{caller.f_lineno} waits {_WAIT_SECONDS} s; on the node {_native.identity()['node']}, "
-              f"run: {sys.executable} -m troupe.debugger {path}", file=sys.stderr, flush=True)
+        print(
+            f"troupe: breakpoint() at {caller.f_code.co_filename}:{caller.f_lineno} waits {_WAIT_SECONDS} s; on the node {_native.identity()['node']}, "
+            f"run: {sys.executable} -m troupe.debugger {path}",
+            file=sys.stderr,
+            flush=True,
+        )
         try:
             connection, _ = listener.accept()
         except TimeoutError:

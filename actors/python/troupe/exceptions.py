@@ -112,18 +112,32 @@ class ObjectStoreFullError(TroupeError):
 _MAX_PICKLED_BYTES = 1 << 20  # For each attribute of an exception.
 _ACTOR_DIED, _ACTOR_ERROR, _CANCELED = 5, 6, 8
 _DROPPED = 'unless kill() has ended the actor, its last handle was dropped; keep the handle from remote(), or create the actor with lifetime="job"'
-_ending_with_handles: set[tuple[int, str]] = set()  # The sessions and IDs of such actors that this process has found by name.
+_ending_with_handles: set[tuple[int, str]] = (
+    set()
+)  # The sessions and IDs of such actors that this process has found by name.
 _CLASSES: dict[int, type[TroupeError]] = {
-    1: InvalidArgumentError, 2: NotFoundError, 3: AlreadyExistsError, 4: UnavailableError, _ACTOR_DIED: ActorDiedError,
-    7: DeadlineExceededError, _CANCELED: TaskCancelledError, 9: OverloadedError, 10: PermissionDeniedError, 11: InfeasibleError,
-    13: DeadlockError, 15: ObjectLostError, 16: ObjectStoreFullError,
+    1: InvalidArgumentError,
+    2: NotFoundError,
+    3: AlreadyExistsError,
+    4: UnavailableError,
+    _ACTOR_DIED: ActorDiedError,
+    7: DeadlineExceededError,
+    _CANCELED: TaskCancelledError,
+    9: OverloadedError,
+    10: PermissionDeniedError,
+    11: InfeasibleError,
+    13: DeadlockError,
+    15: ObjectLostError,
+    16: ObjectStoreFullError,
 }
 
 
 def _from_error(error: _native.Error, is_from_python: bool, is_from_function: bool) -> BaseException:
     """Only a Python call has an exception that a process of this user has pickled."""
     if error.kind == _ACTOR_ERROR:
-        result = _unpack(error.type, error.message, error.backtrace, error.exception if is_from_python else b"")
+        result = _unpack(
+            error.type, error.message, error.backtrace, error.exception if is_from_python else b""
+        )
     else:
         lines: list[str] = []
         link: _native.Error | None = error
@@ -132,7 +146,11 @@ def _from_error(error: _native.Error, is_from_python: bool, is_from_function: bo
                 lines.append(f"caused by: {link.message}" if lines else link.message)
             lines += link.backtrace
             link = link.cause
-        if error.cause and error.cause.kind == _CANCELED and (_native.session(), error.actor) in _ending_with_handles:
+        if (
+            error.cause
+            and error.cause.kind == _CANCELED
+            and (_native.session(), error.actor) in _ending_with_handles
+        ):
             lines.append(_DROPPED)
         kind = _CLASSES.get(error.kind, TroupeError)
         if is_from_function and kind is ActorDiedError:
@@ -147,11 +165,17 @@ def _builtin_parts(exception: BaseException) -> tuple[type[BaseException], tuple
     base = next(one for one in type(exception).__mro__ if one.__module__ == "builtins")
     reduce: Any = base.__reduce__
     _, arguments, *state = reduce(exception)
-    slots = {name: getattr(exception, name) for name in copyreg._slotnames(type(exception)) if hasattr(exception, name)}  # type: ignore[attr-defined]
+    slots = {
+        name: getattr(exception, name)
+        for name in copyreg._slotnames(type(exception))
+        if hasattr(exception, name)
+    }  # type: ignore[attr-defined]
     return base, arguments, slots | (dict(state[0]) if state else {})
 
 
-def _restore(cls: type[BaseException], base: type[BaseException], arguments: tuple[Any, ...], state: dict[str, Any]) -> BaseException:
+def _restore(
+    cls: type[BaseException], base: type[BaseException], arguments: tuple[Any, ...], state: dict[str, Any]
+) -> BaseException:
     exception = base.__new__(cls, *arguments)
     base.__init__(exception, *arguments)
     for name, value in state.items():
@@ -178,7 +202,9 @@ def _pickle(exception: BaseException) -> bytes:
     base, arguments, state = _builtin_parts(exception)
     arguments, state = tuple(map(_sendable, arguments)), {name: _sendable(one) for name, one in state.items()}
     has_own_reduce = type(exception).__reduce__ is not base.__reduce__
-    for candidate in [exception] * has_own_reduce + [_Reduced(_restore, type(exception), base, arguments, state)]:
+    for candidate in [exception] * has_own_reduce + [
+        _Reduced(_restore, type(exception), base, arguments, state)
+    ]:
         with contextlib.suppress(Exception):
             data: bytes = cloudpickle.dumps(candidate)
             if len(data) <= 8 * _MAX_PICKLED_BYTES and isinstance(pickle.loads(data), type(exception)):
@@ -198,17 +224,33 @@ def _pack(exception: BaseException) -> tuple[str, str, list[str], bytes]:
         _exit_process(exception)
     if isinstance(exception, TaskError) and exception._troupe_packed and exception.__traceback__ is None:
         return exception._troupe_packed  # An argument has failed, so the call has not run.
-    text = "".join(traceback.format_exception(exception))[-_MAX_PICKLED_BYTES:].encode(errors="backslashreplace").decode().replace("\0", "\\0")
-    if isinstance(exception, TaskError) and exception._troupe_packed:  # The call passes on the failure of another one.
+    text = (
+        "".join(traceback.format_exception(exception))[-_MAX_PICKLED_BYTES:]
+        .encode(errors="backslashreplace")
+        .decode()
+        .replace("\0", "\\0")
+    )
+    if (
+        isinstance(exception, TaskError) and exception._troupe_packed
+    ):  # The call passes on the failure of another one.
         name, message, _, data = exception._troupe_packed
         return name, message, text.splitlines(), data
     cls = type(exception)
-    name = cls.__qualname__ if cls.__module__ in ("builtins", "__main__") else f"{cls.__module__}.{cls.__qualname__}"
+    name = (
+        cls.__qualname__
+        if cls.__module__ in ("builtins", "__main__")
+        else f"{cls.__module__}.{cls.__qualname__}"
+    )
     message = "".join(traceback.format_exception_only(cls, exception)).strip().partition(": ")[2]
     data = b""
     with contextlib.suppress(Exception):
         data = _pickle(exception)
-    return name, message[:_MAX_PICKLED_BYTES].encode(errors="backslashreplace").decode(), text.splitlines(), data
+    return (
+        name,
+        message[:_MAX_PICKLED_BYTES].encode(errors="backslashreplace").decode(),
+        text.splitlines(),
+        data,
+    )
 
 
 @functools.lru_cache(maxsize=256)

@@ -1,7 +1,7 @@
 """A concurrent.futures executor whose calls are remote functions.
 
-    with troupe.futures.Executor(cpus=2) as executor:
-        results = list(executor.map(simulate, seeds))
+with troupe.futures.Executor(cpus=2) as executor:
+    results = list(executor.map(simulate, seeds))
 """
 
 from __future__ import annotations
@@ -27,7 +27,9 @@ __all__ = ["Executor"]
 T = TypeVar("T")
 _Call = tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]
 
-_sessions: weakref.WeakKeyDictionary[Executor, int] = weakref.WeakKeyDictionary()  # The session of each executor's last call.
+_sessions: weakref.WeakKeyDictionary[Executor, int] = (
+    weakref.WeakKeyDictionary()
+)  # The session of each executor's last call.
 os.register_at_fork(after_in_child=_sessions.clear)
 
 
@@ -116,13 +118,20 @@ class Executor(concurrent.futures.Executor):
             else:
                 outcome.add_done_callback(functools.partial(self._on_done, future, outcome.done()))
 
-    def _on_done(self, future: concurrent.futures.Future[Any], is_dispatching: bool, outcome: concurrent.futures.Future[Any]) -> None:
+    def _on_done(
+        self,
+        future: concurrent.futures.Future[Any],
+        is_dispatching: bool,
+        outcome: concurrent.futures.Future[Any],
+    ) -> None:
         error = outcome.exception()
         self._finish(future, outcome.result() if error is None else None, error)
         if not is_dispatching:
             self._dispatch()
 
-    def _finish(self, future: concurrent.futures.Future[Any], result: Any, error: BaseException | None) -> None:
+    def _finish(
+        self, future: concurrent.futures.Future[Any], result: Any, error: BaseException | None
+    ) -> None:
         try:
             future.set_result(result) if error is None else future.set_exception(original(error))
         finally:

@@ -1,8 +1,8 @@
 """A backend for joblib, and thereby for scikit-learn, whose batches are remote functions. It requires the package joblib.
 
-    troupe.joblib.register()
-    with joblib.parallel_backend("troupe"):
-        search.fit(features, labels)
+troupe.joblib.register()
+with joblib.parallel_backend("troupe"):
+    search.fit(features, labels)
 """
 
 from __future__ import annotations
@@ -28,7 +28,12 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
     default_n_jobs = -1
     supports_timeout = supports_retrieve_callback = True
 
-    def __init__(self, nesting_level: int | None = None, inner_max_num_threads: int | None = None, ray_remote_args: Mapping[str, Any] | None = None) -> None:
+    def __init__(
+        self,
+        nesting_level: int | None = None,
+        inner_max_num_threads: int | None = None,
+        ray_remote_args: Mapping[str, Any] | None = None,
+    ) -> None:
         super().__init__(nesting_level=nesting_level, inner_max_num_threads=inner_max_num_threads)
         self.options = dict(ray_remote_args or {})
         self.executor: Executor | None = None
@@ -39,14 +44,22 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         n_jobs = self.default_n_jobs if n_jobs is None else n_jobs
         return n_jobs if n_jobs > 0 else max(1, count_cpus() + 1 + n_jobs)
 
-    def configure(self, n_jobs: int | None = 1, parallel: Any = None, ray_remote_args: Mapping[str, Any] | None = None, **_: Any) -> int:
+    def configure(
+        self,
+        n_jobs: int | None = 1,
+        parallel: Any = None,
+        ray_remote_args: Mapping[str, Any] | None = None,
+        **_: Any,
+    ) -> int:
         self.parallel = parallel
         self.options.update(ray_remote_args or {})
         self.n_jobs = self.effective_n_jobs(n_jobs)
         self.executor = Executor(self.n_jobs, **self.options)
         return self.n_jobs
 
-    def submit(self, func: Callable[[], Any], callback: Callable[[Any], object] | None = None) -> concurrent.futures.Future[Any]:
+    def submit(
+        self, func: Callable[[], Any], callback: Callable[[Any], object] | None = None
+    ) -> concurrent.futures.Future[Any]:
         if self.executor is None:
             raise RuntimeError("the backend has been terminated")
         future = self.executor.submit(func)

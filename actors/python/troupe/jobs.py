@@ -1,8 +1,8 @@
 """Submits, watches and stops batch jobs, as `troupe job` does. The jobs outlive the program.
 
-    client = troupe.jobs.Client()
-    job = client.submit(["python3", "train.py"], gpus=1, time_limit=7200)
-    print(client.watch(job).exit_status)
+client = troupe.jobs.Client()
+job = client.submit(["python3", "train.py"], gpus=1, time_limit=7200)
+print(client.watch(job).exit_status)
 """
 
 from __future__ import annotations
@@ -53,9 +53,20 @@ class Client:
                 raise ValueError(f"{name} is not a setting of a job; the settings are {', '.join(known)}")
             if name in _DURATIONS and isinstance(value, int | float):
                 value = datetime.timedelta(seconds=value)
-            calls = value.items() if isinstance(value, Mapping) else [(one,) for one in (value if isinstance(value, builtins.list) and name.startswith("after") else [value])]
+            calls = (
+                value.items()
+                if isinstance(value, Mapping)
+                else [
+                    (one,)
+                    for one in (
+                        value if isinstance(value, builtins.list) and name.startswith("after") else [value]
+                    )
+                ]
+            )
             for arguments in calls if value is not None else ():
-                getattr(job, name)(*(os.fspath(one) if isinstance(one, os.PathLike) else one for one in arguments))
+                getattr(job, name)(
+                    *(os.fspath(one) if isinstance(one, os.PathLike) else one for one in arguments)
+                )
         job_id: int = receive(self._client.submit(job))
         return job_id
 

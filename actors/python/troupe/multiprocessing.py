@@ -1,7 +1,7 @@
 """A multiprocessing pool whose processes are actors.
 
-    with troupe.multiprocessing.Pool(initializer=load_model) as pool:
-        labels = pool.map(classify, images)
+with troupe.multiprocessing.Pool(initializer=load_model) as pool:
+    labels = pool.map(classify, images)
 """
 
 from __future__ import annotations
@@ -28,8 +28,14 @@ def _sent_globals(function: Any) -> dict[str, Any] | None:
     """Returns the globals of a function of the script, which each pickle copies."""
     while hasattr(function, "func"):  # It is a partial function.
         function = function.func
-    found: dict[str, Any] | None = getattr(function, "__globals__", None) or getattr(type(function).__call__, "__globals__", None)
-    return None if found is None or getattr(sys.modules.get(found.get("__name__", "")), "__dict__", None) is found else found
+    found: dict[str, Any] | None = getattr(function, "__globals__", None) or getattr(
+        type(function).__call__, "__globals__", None
+    )
+    return (
+        None
+        if found is None or getattr(sys.modules.get(found.get("__name__", "")), "__dict__", None) is found
+        else found
+    )
 
 
 class _Process:
@@ -38,7 +44,9 @@ class _Process:
     def __init__(self) -> None:
         self.globals: dict[str, dict[str, Any]] = {}
 
-    def run(self, task: tuple[Callable[..., Any], Callable[..., Any], tuple[Any, ...], dict[str, Any]]) -> Copy:
+    def run(
+        self, task: tuple[Callable[..., Any], Callable[..., Any], tuple[Any, ...], dict[str, Any]]
+    ) -> Copy:
         users_function, function, args, kwargs = task
         sent = _sent_globals(users_function)
         if sent is None:
@@ -48,13 +56,25 @@ class _Process:
         try:
             return Copy(function(*args, **kwargs))
         finally:
-            kept.update({name: value for name, value in sent.items() if not (isinstance(value, types.FunctionType) and value.__globals__ is sent)})
+            kept.update(
+                {
+                    name: value
+                    for name, value in sent.items()
+                    if not (isinstance(value, types.FunctionType) and value.__globals__ is sent)
+                }
+            )
 
 
 class _Processes:
     """Each thread of the pool has one actor, which it replaces when that has died or has run its share of tasks."""
 
-    def __init__(self, options: Mapping[str, Any], initializer: Callable[..., object] | None, initargs: Iterable[Any], max_tasks: int | None) -> None:
+    def __init__(
+        self,
+        options: Mapping[str, Any],
+        initializer: Callable[..., object] | None,
+        initargs: Iterable[Any],
+        max_tasks: int | None,
+    ) -> None:
         self.cls = ActorClass(_Process, merged("an actor", {}, dict(options)), "troupe.multiprocessing.Pool")
         self.initial: Any = initializer and (initializer, initializer, tuple(initargs), {})
         self.max_tasks = max_tasks
@@ -87,7 +107,9 @@ class _Processes:
         try:
             if self.own.ready is not None:
                 self.own.ready.get()
-            return self.own.actor.run.remote(Copy((args[0][0] if is_chunk and args else function, function, args, kwargs))).get()
+            return self.own.actor.run.remote(
+                Copy((args[0][0] if is_chunk and args else function, function, args, kwargs))
+            ).get()
         except TaskError as error:
             failure = original(error)
         except ActorDiedError:
@@ -113,8 +135,16 @@ class Pool(multiprocessing.pool.ThreadPool):
     `ray_remote_args` has the options of the actors, which by default reserve nothing. A task whose process dies raises
     ActorDiedError, and the process is replaced. An exception of the initializer is raised by the tasks."""
 
-    def __init__(self, processes: int | None = None, initializer: Callable[..., object] | None = None, initargs: Iterable[Any] | None = (),
-                 maxtasksperchild: int | None = None, context: object = None, *, ray_remote_args: Mapping[str, Any] | None = None) -> None:
+    def __init__(
+        self,
+        processes: int | None = None,
+        initializer: Callable[..., object] | None = None,
+        initargs: Iterable[Any] | None = (),
+        maxtasksperchild: int | None = None,
+        context: object = None,
+        *,
+        ray_remote_args: Mapping[str, Any] | None = None,
+    ) -> None:
         self._state = "INIT"  # The destructor reads it.
         if maxtasksperchild is not None and maxtasksperchild < 1:
             raise ValueError(f"maxtasksperchild must be >= 1 or None, got {maxtasksperchild}")

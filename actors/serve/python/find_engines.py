@@ -34,7 +34,9 @@ def main() -> None:
     # With `python -m`, the model's own files could replace the modules of the server.
     launcher = [sys.executable, "-u", str(pathlib.Path(__file__).resolve().with_name("run_module.py"))]
     engines = {name: [*launcher, *words] for name, words in SERVERS.items() if has_module(words[0])}
-    pathlib.Path(sys.argv[1]).write_text(json.dumps({"directory": os.path.dirname(sys.executable), "engines": engines}))
+    pathlib.Path(sys.argv[1]).write_text(
+        json.dumps({"directory": os.path.dirname(sys.executable), "engines": engines})
+    )
 
 
 if __name__ == "__main__":

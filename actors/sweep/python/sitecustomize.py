@@ -14,7 +14,9 @@ if sys.version_info >= (3, 8) and "TROUPE_RESULTS_PATH" in os.environ:
         sys.stderr.write("troupe: cannot install the import hooks of the trial: %r\n" % (error,))
 
 _directory = os.path.dirname(os.path.abspath(__file__))
-_entries = [(_index, _entry) for _index, _entry in enumerate(sys.path) if os.path.abspath(_entry) == _directory]
+_entries = [
+    (_index, _entry) for _index, _entry in enumerate(sys.path) if os.path.abspath(_entry) == _directory
+]
 if _entries and __name__ == "sitecustomize":
     _this_module = sys.modules.pop(__name__)
     for _index, _entry in reversed(_entries):

@@ -56,7 +56,11 @@ def read_requirements(file: pathlib.Path) -> list[str]:
 def options_in_environment() -> list[str]:
     """Returns the variables of pip that name files, as lines of a requirements file."""
     options = {"--find-links": "PIP_FIND_LINKS", "--constraint": "PIP_CONSTRAINT"}
-    return [f"{option} {value}" for option, variable in options.items() for value in os.environ.get(variable, "").split()]
+    return [
+        f"{option} {value}"
+        for option, variable in options.items()
+        for value in os.environ.get(variable, "").split()
+    ]
 
 
 def add_requirements(digest: Any, file: pathlib.Path, seen: set[pathlib.Path]) -> None:
@@ -74,20 +78,33 @@ def add_requirements(digest: Any, file: pathlib.Path, seen: set[pathlib.Path]) -
             add_requirements(digest, included, seen)
             continue
         named = re.split(r"[\s;\[]", re.sub(r".*file:(//(localhost)?(?=/))?", "", value))[0]
-        found = next((base / named for base in (pathlib.Path(), file.parent) if named and os.path.exists(base / named)), None)
+        found = next(
+            (
+                base / named
+                for base in (pathlib.Path(), file.parent)
+                if named and os.path.exists(base / named)
+            ),
+            None,
+        )
         if found is None:
             continue
         if option in ("-e", "--editable"):
             if os.path.isabs(named):
                 continue  # The environment refers to the directory, so it sees every change.
-            sys.exit(f"{file}: the environment outlives this directory, so `{line}` cannot be installed; remove {option}")
+            sys.exit(
+                f"{file}: the environment outlives this directory, so `{line}` cannot be installed; remove {option}"
+            )
         if found.is_dir() and not option and "/" not in value and not value.startswith("."):
             continue  # The name of a package on PyPI.
         for path in sorted(found.rglob("*")) if found.is_dir() else [found]:
             if path.is_file() and not any(part in (".troupe", "__pycache__") for part in path.parts):
                 # A shared directory of wheels may be large. An uploaded one gets new times in every job.
                 is_shared = os.path.isabs(named) and path != found
-                content = f"{path.stat().st_size} {path.stat().st_mtime_ns}".encode() if is_shared else path.read_bytes()
+                content = (
+                    f"{path.stat().st_size} {path.stat().st_mtime_ns}".encode()
+                    if is_shared
+                    else path.read_bytes()
+                )
                 digest.update(str(path).encode() + hashlib.sha256(content).digest())
 
 
@@ -97,7 +114,11 @@ def inherited_directories() -> list[str]:
 
 
 def installed_version(distribution: str) -> str | None:
-    found = (path for inherited in inherited_directories() for path in pathlib.Path(inherited).glob(f"{distribution}-*.dist-info"))
+    found = (
+        path
+        for inherited in inherited_directories()
+        for path in pathlib.Path(inherited).glob(f"{distribution}-*.dist-info")
+    )
     return next((path.stem.partition("-")[2] for path in found), None)
 
 
@@ -125,18 +146,36 @@ def guard_former_name(files: set[pathlib.Path], packages: pathlib.Path) -> Itera
     shutil.rmtree(metadata)  # `pip freeze` would list it.
 
 
-def create(directory: pathlib.Path, requirements: pathlib.Path, extras: list[str], files: set[pathlib.Path]) -> None:
+def create(
+    directory: pathlib.Path, requirements: pathlib.Path, extras: list[str], files: set[pathlib.Path]
+) -> None:
     """`files` are `requirements` and the files that it includes."""
     shutil.rmtree(directory, ignore_errors=True)
     venv.create(directory, symlinks=True)
     python = str(directory / "bin" / "python")
     packages = directory / "lib" / f"python{sysconfig.get_python_version()}" / "site-packages"
-    (packages / "troupe_inherited.pth").write_text("".join(f"import site; site.addsitedir({path!r})\n" for path in inherited_directories()))
+    (packages / "troupe_inherited.pth").write_text(
+        "".join(f"import site; site.addsitedir({path!r})\n" for path in inherited_directories())
+    )
     # The standard input and output belong to the command that runs afterward.
     streams: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": sys.stderr}
-    if importlib.util.find_spec("pip") is None and subprocess.call([python, "-m", "ensurepip"], **streams) != 0:
-        sys.exit(f"cannot install {requirements}, because {sys.executable} has no pip; install pip for it, such as the package python3-pip")
-    command = [python, "-m", "pip", "install", "--disable-pip-version-check", "--no-input", "--no-user", "--quiet"]
+    if (
+        importlib.util.find_spec("pip") is None
+        and subprocess.call([python, "-m", "ensurepip"], **streams) != 0
+    ):
+        sys.exit(
+            f"cannot install {requirements}, because {sys.executable} has no pip; install pip for it, such as the package python3-pip"
+        )
+    command = [
+        python,
+        "-m",
+        "pip",
+        "install",
+        "--disable-pip-version-check",
+        "--no-input",
+        "--no-user",
+        "--quiet",
+    ]
     with guard_former_name(files, packages) as guard:
         if subprocess.call([*command, *guard, *extras, "--requirement", str(requirements)], **streams) != 0:
             raise InstallationFailed
@@ -146,7 +185,9 @@ def prepare(requirements: pathlib.Path, cache: pathlib.Path, variant: str, extra
     """Returns the environment's directory. Processes that start at the same time wait for one installation.
 
     `variant` separates environments that the interpreter and the file do not tell apart. Raises InstallationFailed and OSError."""
-    digest = hashlib.sha256(f"{LAYOUT_VERSION} {sys.prefix} {sys.version} {platform.machine()} {variant} {extras}\n".encode())
+    digest = hashlib.sha256(
+        f"{LAYOUT_VERSION} {sys.prefix} {sys.version} {platform.machine()} {variant} {extras}\n".encode()
+    )
     # pip skips a requirement that an inherited package satisfies, so the environment depends on their versions.
     for inherited in inherited_directories():
         digest.update(repr(sorted(path.name for path in pathlib.Path(inherited).glob("*-info"))).encode())
@@ -187,7 +228,9 @@ def describe(requirements: str) -> None:
         lines = read_requirements(pathlib.Path(requirements))
     if len(json.dumps(lines)) > MAX_DESCRIBED_BYTES:
         lines = None
-    os.environ[REQUIREMENTS_VARIABLE] = json.dumps({"file": requirements, "directory": os.getcwd(), "lines": lines}, ensure_ascii=False)
+    os.environ[REQUIREMENTS_VARIABLE] = json.dumps(
+        {"file": requirements, "directory": os.getcwd(), "lines": lines}, ensure_ascii=False
+    )
     os.environ[INTERPRETER_VARIABLE] = sys.executable
 
 

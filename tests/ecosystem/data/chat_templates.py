@@ -2,8 +2,30 @@
 
 import dataclasses
 
-SPECIAL_TOKENS = ["<s>", "</s>", "<|open|>", "<|close|>", "<|done|>", "<|invoke|>", "<|lane|>", "<|body|>", "[ASK]", "[/ASK]", "[CALLS]", "[RESULT]"]
-SPECIAL_TOKENS += ["<|user|>", "<|assistant|>", "<|system|>", "<|tool|>", "<think>", "</think>", "<call>", "</call>"]
+SPECIAL_TOKENS = [
+    "<s>",
+    "</s>",
+    "<|open|>",
+    "<|close|>",
+    "<|done|>",
+    "<|invoke|>",
+    "<|lane|>",
+    "<|body|>",
+    "[ASK]",
+    "[/ASK]",
+    "[CALLS]",
+    "[RESULT]",
+]
+SPECIAL_TOKENS += [
+    "<|user|>",
+    "<|assistant|>",
+    "<|system|>",
+    "<|tool|>",
+    "<think>",
+    "</think>",
+    "<call>",
+    "</call>",
+]
 
 TOOLS = "{% if tools %}<|open|>tools {{ tools | tojson }}<|close|>{% endif %}"
 CALLS = "{% for call in m.tool_calls %}<call>{{ call.function.name }} {{ call.function.arguments | tojson }}</call>{% endfor %}"
@@ -40,14 +62,25 @@ def unclosed(ending):
     """As in GLM, the model stops with the token that begins the next turn."""
     shown = "{{ reasoning if loop.index0 > ns.user }}"
     others = "{{ '<|' + m.role + '|>' }}{% if not loop.first and loop.previtem.role == 'assistant' %}»{% endif %}{{ '\\n' + m.content }}"
-    return loop(f"{SPLIT}<|assistant|>«{{{{ '\\n' }}}}<think>{shown}</think>{{{{ answer.strip() }}}}{CALLS}", others, "<|assistant|>", LAST_USER, ending)
+    return loop(
+        f"{SPLIT}<|assistant|>«{{{{ '\\n' }}}}<think>{shown}</think>{{{{ answer.strip() }}}}{CALLS}",
+        others,
+        "<|assistant|>",
+        LAST_USER,
+        ending,
+    )
 
 
 def moving_system_prompt(condition):
     """As in Mistral Nemo, the system prompt is part of the last question."""
     system = f"{{% if messages[0].role == 'system' and {condition} %}}{{{{ messages[0].content }}}} -- {{% endif %}}"
     others = f"{{% if m.role == 'user' %}}[ASK]{system}{{{{ m.content }}}}[/ASK]{{% elif m.role == 'tool' %}}[RESULT]{{{{ m.content }}}}[/ASK]{{% endif %}}"
-    return loop(f"«{{{{ m.content }}}}{{% if m.tool_calls %}}[CALLS]{{% endif %}}{CALLS}</s>»", others, "", LAST_USER + "<s>")
+    return loop(
+        f"«{{{{ m.content }}}}{{% if m.tool_calls %}}[CALLS]{{% endif %}}{CALLS}</s>»",
+        others,
+        "",
+        LAST_USER + "<s>",
+    )
 
 
 PLAIN = loop(f"{HEADER}«{{{{ m.content }}}}{CALLS}<|close|>{{{{ '\\n' }}}}»", OTHERS, HEADER)
@@ -55,7 +88,12 @@ CLOSING = f"{{{{ answer }}}}{CALLS}<|close|>{{{{ '\\n' }}}}»"
 DESIGNS = {
     "Qwen 2.5": Design(PLAIN),
     "Qwen 3": Design(
-        loop(f"{SPLIT}{HEADER}«{{% if loop.index0 > ns.user and (loop.last or reasoning) %}}<think>{{{{ reasoning }}}}</think>{{% endif %}}{CLOSING}", OTHERS, HEADER, LAST_USER),
+        loop(
+            f"{SPLIT}{HEADER}«{{% if loop.index0 > ns.user and (loop.last or reasoning) %}}<think>{{{{ reasoning }}}}</think>{{% endif %}}{CLOSING}",
+            OTHERS,
+            HEADER,
+            LAST_USER,
+        ),
         has_reasoning=True,
     ),
     "Qwen 3 without thinking": Design(
@@ -112,8 +150,15 @@ DESIGNS = {
             after="<|open|><|assistant|>",
         )
     ),
-    "GLM": Design(unclosed(""), reference=unclosed("{{ '<|tool|>' if messages[-1].tool_calls else '<|user|>' }}»"), has_reasoning=True),
-    "Mistral Nemo": Design(moving_system_prompt("loop.index0 == ns.user and messages[-1].role != 'assistant'"), reference=moving_system_prompt("loop.index0 == ns.user")),
+    "GLM": Design(
+        unclosed(""),
+        reference=unclosed("{{ '<|tool|>' if messages[-1].tool_calls else '<|user|>' }}»"),
+        has_reasoning=True,
+    ),
+    "Mistral Nemo": Design(
+        moving_system_prompt("loop.index0 == ns.user and messages[-1].role != 'assistant'"),
+        reference=moving_system_prompt("loop.index0 == ns.user"),
+    ),
     "Llama 3": Design(
         loop(
             f"<|open|>assistant<|body|>{{{{ '\\n\\n' }}}}«{{{{ m.content | trim }}}}{CALLS}<|close|>»",
@@ -122,7 +167,9 @@ DESIGNS = {
             "<s><|open|>Year: {{ strftime_now('%C') }}<|close|>",
         )
     ),
-    "Llama 2": Design(loop(f"« {{{{ m.content.strip() }}}}{CALLS} </s>»", "<s>[ASK] {{ m.content.strip() }} [/ASK]", "")),
+    "Llama 2": Design(
+        loop(f"« {{{{ m.content.strip() }}}}{CALLS} </s>»", "<s>[ASK] {{ m.content.strip() }} [/ASK]", "")
+    ),
     "Gemma": Design(
         loop(
             f"<|open|>model{{{{ '\\n' }}}}«{{{{ m.content | trim }}}}{CALLS}<|close|>{{{{ '\\n' }}}}»",
@@ -140,9 +187,17 @@ DESIGNS = {
         )
     ),
     "Falcon": Design(
-        loop(f"Falcon:« {{{{ m.content.replace('\\n', ' ') }}}}{CALLS}</s>»", "{{ m.role | capitalize }}: {{ m.content.replace('\\n', ' ') + '\\n' }}", "Falcon:"),
+        loop(
+            f"Falcon:« {{{{ m.content.replace('\\n', ' ') }}}}{CALLS}</s>»",
+            "{{ m.role | capitalize }}: {{ m.content.replace('\\n', ' ') + '\\n' }}",
+            "Falcon:",
+        ),
     ),
     "tags without the stop token": Design(
-        loop(f"{HEADER}«{{% generation %}}{{{{ m.content }}}}{CALLS}{{% endgeneration %}}<|close|>{{{{ '\\n' }}}}»", OTHERS, HEADER),
+        loop(
+            f"{HEADER}«{{% generation %}}{{{{ m.content }}}}{CALLS}{{% endgeneration %}}<|close|>{{{{ '\\n' }}}}»",
+            OTHERS,
+            HEADER,
+        ),
     ),
 }

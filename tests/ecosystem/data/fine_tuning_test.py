@@ -80,7 +80,9 @@ class DataCase(EcosystemCase):
         self.assertEqual(len(dataset), len(expected))
         for index, values in enumerate(expected):
             row = dataset.row(index)
-            self.assertEqual(row[key][row["attention_mask"] == 1].astype(int).tolist(), values, f"{key} of row {index}")
+            self.assertEqual(
+                row[key][row["attention_mask"] == 1].astype(int).tolist(), values, f"{key} of row {index}"
+            )
 
 
 class Tokenizers(DataCase):
@@ -104,7 +106,9 @@ class Tokenizers(DataCase):
         backend.save(str(self.work / "bare.json"))
         backend.no_truncation()
         backend.encode_special_tokens = True
-        dataset = self.prepare(input="in.parquet", tokenize={"tokenizer": "bare.json", "length": 8192, "text": "body"})["train"]
+        dataset = self.prepare(
+            input="in.parquet", tokenize={"tokenizer": "bare.json", "length": 8192, "text": "body"}
+        )["train"]
         self.assert_rows(dataset, [encoding.ids for encoding in backend.encode_batch(texts)])
 
     @needs_model("openai-community/gpt2")
@@ -130,7 +134,9 @@ class Tokenizers(DataCase):
 
 class Chat(DataCase):
     def marked(self, tokenizer, chats, **options):
-        return tokenizer.apply_chat_template(chats, chat_template=MARKED_TEMPLATE, return_assistant_tokens_mask=True, **options)
+        return tokenizer.apply_chat_template(
+            chats, chat_template=MARKED_TEMPLATE, return_assistant_tokens_mask=True, **options
+        )
 
     @needs_model(SMOLLM)
     def test_a_dataset_directory_with_the_template_of_smollm2(self):
@@ -138,7 +144,11 @@ class Chat(DataCase):
 
         tokenizer = AutoTokenizer.from_pretrained(SMOLLM)
         chats = list(conversations(400))
-        for name, some in (("train-00000-of-00002", chats[:200]), ("train-00001-of-00002", chats[200:350]), ("test-00000-of-00001", chats[350:])):
+        for name, some in (
+            ("train-00000-of-00002", chats[:200]),
+            ("train-00001-of-00002", chats[200:350]),
+            ("test-00000-of-00001", chats[350:]),
+        ):
             self.write_table(f"set/data/{name}.parquet", [{"source": "x", "messages": chat} for chat in some])
         (self.work / "set/README.md").write_text("---\nlicense: mit\n---\n")
         splits = self.prepare(input="set", tokenize={"tokenizer": SMOLLM, "length": 1024})
@@ -150,7 +160,11 @@ class Chat(DataCase):
         dataset = self.prepare(input="set", tokenize=options)["test"]
         cut = self.marked(tokenizer, chats[350:], truncation=True, max_length=80)
         for key, name in (("input_ids", "input_ids"), ("loss_mask", "assistant_masks")):
-            self.assert_rows(dataset, [values for values, mask in zip(cut[name], cut["assistant_masks"], strict=True) if any(mask)], key)
+            self.assert_rows(
+                dataset,
+                [values for values, mask in zip(cut[name], cut["assistant_masks"], strict=True) if any(mask)],
+                key,
+            )
         self.assertIn("dropped because truncation left no token in the loss", self.messages)
 
     def save_small_tokenizer(self):
@@ -158,11 +172,27 @@ class Chat(DataCase):
         import tokenizers
         from transformers import PreTrainedTokenizerFast
 
-        names = ["<unk>", "<s>", "</s>", *(f"<0x{byte:02X}>" for byte in range(256)), "\u2581", *"abcdefghijklmnopqrstuvwxyz", "\u2581a"]
-        backend = tokenizers.Tokenizer(tokenizers.models.BPE({name: i for i, name in enumerate(names)}, [("\u2581", "a")], byte_fallback=True))
+        names = [
+            "<unk>",
+            "<s>",
+            "</s>",
+            *(f"<0x{byte:02X}>" for byte in range(256)),
+            "\u2581",
+            *"abcdefghijklmnopqrstuvwxyz",
+            "\u2581a",
+        ]
+        backend = tokenizers.Tokenizer(
+            tokenizers.models.BPE(
+                {name: i for i, name in enumerate(names)}, [("\u2581", "a")], byte_fallback=True
+            )
+        )
         backend.pre_tokenizer = tokenizers.pre_tokenizers.Metaspace(prepend_scheme="never")
-        backend.decoder = tokenizers.decoders.Sequence([tokenizers.decoders.Replace("\u2581", " "), tokenizers.decoders.ByteFallback()])
-        backend.post_processor = tokenizers.processors.TemplateProcessing("<s> $A", special_tokens=[("<s>", 1)])
+        backend.decoder = tokenizers.decoders.Sequence(
+            [tokenizers.decoders.Replace("\u2581", " "), tokenizers.decoders.ByteFallback()]
+        )
+        backend.post_processor = tokenizers.processors.TemplateProcessing(
+            "<s> $A", special_tokens=[("<s>", 1)]
+        )
         tokenizer = PreTrainedTokenizerFast(tokenizer_object=backend, bos_token="<s>", eos_token="</s>")
         tokenizer.chat_template = (
             "{{ bos_token }}{% for message in messages %}{{ message.role }}:"
@@ -174,25 +204,58 @@ class Chat(DataCase):
 
     def test_the_kinds_of_records(self):
         tokenizer = self.save_small_tokenizer()
-        turns = [{"role": role, "content": content} for role, content in (("user", "q"), ("assistant", "one \u00e9"), ("user", "r"), ("assistant", "two"))]
-        records = [{"messages": turns}, {"prompt": turns[:3], "completion": turns[3:]}, {"prompt": "Q:", "completion": " a \U0001f408"}, {"text": "T a</s>"}]
+        turns = [
+            {"role": role, "content": content}
+            for role, content in (
+                ("user", "q"),
+                ("assistant", "one \u00e9"),
+                ("user", "r"),
+                ("assistant", "two"),
+            )
+        ]
+        records = [
+            {"messages": turns},
+            {"prompt": turns[:3], "completion": turns[3:]},
+            {"prompt": "Q:", "completion": " a \U0001f408"},
+            {"text": "T a</s>"},
+        ]
         records += [{"messages": [{"speaker": "gpt", "value": "x"}]}, {"messages": turns[:1]}]
         (self.work / "in.jsonl").write_text("".join(json.dumps(record) + "\n" for record in records))
         dataset = self.prepare(input="in.jsonl", tokenize={"tokenizer": "model", "length": 128})["train"]
         chat = tokenizer.apply_chat_template(turns)["input_ids"]
-        self.assert_rows(dataset, [tokenizer.apply_chat_template(turns[:2])["input_ids"], chat, chat, tokenizer("Q: a \U0001f408</s>")["input_ids"], tokenizer("T a</s>")["input_ids"]])
+        self.assert_rows(
+            dataset,
+            [
+                tokenizer.apply_chat_template(turns[:2])["input_ids"],
+                chat,
+                chat,
+                tokenizer("Q: a \U0001f408</s>")["input_ids"],
+                tokenizer("T a</s>")["input_ids"],
+            ],
+        )
         targets = [tokenizer.decode(row["input_ids"][row["loss_mask"]]) for row in map(dataset.row, range(5))]
-        self.assertEqual(targets, ["(think)one \u00e9</s>", "(think)two</s>", "(think)two</s>", " a \U0001f408</s>", "<s>T a</s>"])
-        self.assertRegex(self.messages, "2 malformed records .*in.jsonl:5: .* role and content, got the keys speaker, value")
+        self.assertEqual(
+            targets,
+            ["(think)one \u00e9</s>", "(think)two</s>", "(think)two</s>", " a \U0001f408</s>", "<s>T a</s>"],
+        )
+        self.assertRegex(
+            self.messages,
+            "2 malformed records .*in.jsonl:5: .* role and content, got the keys speaker, value",
+        )
 
     @slow
     def test_a_template_that_ends_only_the_conversation_with_eos(self):
         tokenizer = self.save_small_tokenizer()
         template = "{% for turn in messages %}{{ turn.role }}:{{ turn.content + mark }}{% endfor %}{{ 'assistant:' if add_generation_prompt else eos_token }}"
-        turns = [{"role": role, "content": content} for role, content in zip(["user", "assistant"] * 3, "pwqxry", strict=True)]
+        turns = [
+            {"role": role, "content": content}
+            for role, content in zip(["user", "assistant"] * 3, "pwqxry", strict=True)
+        ]
         turns = [{**turn, "weight": int(turn["content"] != "w")} for turn in turns]
         self.write_table("in.parquet", [{"messages": turns, "chat_template_kwargs": {"mark": ";"}}])
-        row = self.prepare(input="in.parquet", tokenize={"tokenizer": "model", "length": 64, "chat_template": template})["train"].row(0)
+        row = self.prepare(
+            input="in.parquet", tokenize={"tokenizer": "model", "length": 64, "chat_template": template}
+        )["train"].row(0)
         self.assertEqual(tokenizer.decode(row["input_ids"][row["loss_mask"]]), "x;y;</s>")
 
     @slow
@@ -201,15 +264,27 @@ class Chat(DataCase):
         from transformers import LlamaConfig, LlamaForCausalLM
 
         tokenizer = self.save_small_tokenizer()
-        self.write_table("in.parquet", [{"messages": [{**turn, "content": turn["content"][:9]} for turn in chat]} for chat in conversations(40)])
+        self.write_table(
+            "in.parquet",
+            [
+                {"messages": [{**turn, "content": turn["content"][:9]} for turn in chat]}
+                for chat in conversations(40)
+            ],
+        )
         torch.manual_seed(0)
         sizes = {"hidden_size": 32, "intermediate_size": 32, "num_hidden_layers": 2, "num_attention_heads": 2}
-        model = LlamaForCausalLM(LlamaConfig(vocab_size=len(tokenizer), initializer_range=0.5, use_cache=False, **sizes))
+        model = LlamaForCausalLM(
+            LlamaConfig(vocab_size=len(tokenizer), initializer_range=0.5, use_cache=False, **sizes)
+        )
         losses = []
         for packing in ("none", "best_fit"):
-            dataset = self.prepare(input="in.parquet", tokenize={"tokenizer": "model", "length": 320, "packing": packing})["train"]
+            dataset = self.prepare(
+                input="in.parquet", tokenize={"tokenizer": "model", "length": 320, "packing": packing}
+            )["train"]
             batches = sys.modules["troupe_data"].RankBatches(len(dataset), len(dataset))
-            (batch,) = torch.utils.data.DataLoader(dataset, batch_sampler=batches, num_workers=1, multiprocessing_context="fork")
+            (batch,) = torch.utils.data.DataLoader(
+                dataset, batch_sampler=batches, num_workers=1, multiprocessing_context="fork"
+            )
             with torch.no_grad():
                 losses.append(model(**batch).loss.item())
         self.assertLess(len(dataset), 20)
@@ -221,11 +296,17 @@ class Parquet(DataCase):
         from pyarrow import parquet
 
         records = [
-            {"id": i, "messages": chat, "meta": {"score": i / 7 if i % 5 else None, "image": bytes([i % 256, 0])}}
+            {
+                "id": i,
+                "messages": chat,
+                "meta": {"score": i / 7 if i % 5 else None, "image": bytes([i % 256, 0])},
+            }
             for i, chat in enumerate(conversations(500))
         ]
         self.write_table("in.parquet", records)
-        self.finish(self.start_pipeline(input="in.parquet", output={"directory": "out", "shard_size": "64KiB"}))
+        self.finish(
+            self.start_pipeline(input="in.parquet", output={"directory": "out", "shard_size": "64KiB"})
+        )
         self.assertGreater(len(list(self.work.glob("out/*.parquet"))), 1)
         expected, actual = (parquet.read_table(self.work / name) for name in ("in.parquet", "out"))
         self.assertEqual(actual.schema, expected.schema)
@@ -244,16 +325,32 @@ class Inference(DataCase):
         chance = random.Random(3)
         texts = [" ".join(chance.sample(arguments, 3)) for _ in range(10_000)]
         for shard in range(2):
-            self.write_table(f"set/{shard}.parquet", [{"id": i, "text": texts[i]} for i in range(shard * 5000, shard * 5000 + 5000)])
+            self.write_table(
+                f"set/{shard}.parquet",
+                [{"id": i, "text": texts[i]} for i in range(shard * 5000, shard * 5000 + 5000)],
+            )
         (self.work / "embed.py").write_text(EMBEDDER)
-        pool = {"python": "embed.py:Embedder", "arguments": {"model": MINILM}, "batch_size": 128, "concurrency": 2}
-        run = self.start_pipeline(input="set", steps=[{"map_batches": pool}], output={"directory": "out", "shard_size": "32MiB"})
+        pool = {
+            "python": "embed.py:Embedder",
+            "arguments": {"model": MINILM},
+            "batch_size": 128,
+            "concurrency": 2,
+        }
+        run = self.start_pipeline(
+            input="set", steps=[{"map_batches": pool}], output={"directory": "out", "shard_size": "32MiB"}
+        )
         log = self.work / "workers"
-        wait_until(lambda: run.poll() is not None or (log.exists() and len(log.read_text().split()) >= 10), "ten batches", self.timeout)
+        wait_until(
+            lambda: run.poll() is not None or (log.exists() and len(log.read_text().split()) >= 10),
+            "ten batches",
+            self.timeout,
+        )
         self.assertIsNone(run.poll(), run.output())
         os.kill(int(log.read_text().split()[9]), signal.SIGKILL)
         self.finish(run)
         table = parquet.read_table(self.work / "out")
         self.assertEqual(table["id"].to_pylist(), list(range(10_000)))
         self.assertEqual(table["text"].to_pylist(), texts)
-        numpy.testing.assert_allclose(numpy.array(table["vector"].to_pylist()), model.encode(texts, batch_size=256), atol=1e-5)
+        numpy.testing.assert_allclose(
+            numpy.array(table["vector"].to_pylist()), model.encode(texts, batch_size=256), atol=1e-5
+        )

@@ -49,10 +49,16 @@ class Ddp(EcosystemCase):
 
     def on(self, host):
         """Returns the settings of a head or a node on that host."""
-        return {"prefix": self.network.command(HOSTS.index(host), []), "TROUPE_HOME": str(self.directory / host)}
+        return {
+            "prefix": self.network.command(HOSTS.index(host), []),
+            "TROUPE_HOME": str(self.directory / host),
+        }
 
     def start_on(self, host, *arguments):
-        return self.start(*self.network.command(HOSTS.index(host), ["troupe", *arguments]), TROUPE_HOME=str(self.directory / host))
+        return self.start(
+            *self.network.command(HOSTS.index(host), ["troupe", *arguments]),
+            TROUPE_HOME=str(self.directory / host),
+        )
 
     def start_cluster(self):
         del self.env["CUDA_VISIBLE_DEVICES"]  # The nodes declare GPUs, which the script does not use.
@@ -60,7 +66,18 @@ class Ddp(EcosystemCase):
         timeouts = ("--heartbeat-timeout", "60s", "--job-node-timeout", "30s")
         self.start_head("--host", self.network.address(0), "--port", "7000", *timeouts, **self.on("login"))
         for index, host in enumerate(HOSTS[1:], 1):
-            options = ("--name", host, "--host", self.network.address(index), "--cpus", "2", "--gpus", "2", "--object-memory", "16MiB")
+            options = (
+                "--name",
+                host,
+                "--host",
+                self.network.address(index),
+                "--cpus",
+                "2",
+                "--gpus",
+                "2",
+                "--object-memory",
+                "16MiB",
+            )
             self.start_node(*options, **self.on(host))
 
     def kill_host(self, host):
@@ -75,7 +92,9 @@ class Ddp(EcosystemCase):
         return self.finish(self.start_on("login", "job", *arguments))
 
     def submit(self, *arguments):
-        return re.search(r'"job": ?(\d+)', self.job_command("submit", "--json", "--nodes", "2", *arguments))[1]
+        return re.search(r'"job": ?(\d+)', self.job_command("submit", "--json", "--nodes", "2", *arguments))[
+            1
+        ]
 
     def status(self, number):
         return json.loads(self.job_command("status", number, "--json"))
@@ -99,7 +118,11 @@ class Ddp(EcosystemCase):
         os.mkfifo(pipe)
         number = self.submit("--retries", "1", "--grace-period", "2s", *launch)
         wait_until(lambda: self.status(number)["state"] != "waiting", "the job to start", self.timeout)
-        wait_until(lambda: 2 in self.saved_epochs(number, 1) or self.status(number)["state"] != "running", "two epochs", self.timeout)
+        wait_until(
+            lambda: 2 in self.saved_epochs(number, 1) or self.status(number)["state"] != "running",
+            "two epochs",
+            self.timeout,
+        )
         self.assertEqual(self.saved_epochs(number, 1), [1, 2], self.status(number))
         victim = self.status(number)["nodes"][0]
         self.kill_host(victim)
@@ -116,7 +139,9 @@ class Ddp(EcosystemCase):
     def test_a_failure_under_torchrun_shows_the_workers_error(self):
         script = SCRIPT.read_text().replace("torch.manual_seed(0)", "assert rank != 1, 'the true ' + 'cause'")
         (self.work / "train.py").write_text(script)
-        number = re.search(r'"job": ?(\d+)', self.job_command("submit", "--json", "--gpus", "2", *LAUNCH_NODE))[1]
+        number = re.search(
+            r'"job": ?(\d+)', self.job_command("submit", "--json", "--gpus", "2", *LAUNCH_NODE)
+        )[1]
         wait_until(lambda: self.status(number)["state"] == "failed", "the job to fail", self.timeout)
         self.assertIn("AssertionError: the true cause", self.status(number)["history"][0]["last_lines"])
 

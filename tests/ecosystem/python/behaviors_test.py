@@ -26,7 +26,11 @@ from .behaviors import TOPICS
 from .differences import DIFFERENCES
 
 TIME_LIMIT_SECONDS = 180
-BEHAVIORS = {(topic, name): getattr(cls, name) for topic, cls in TOPICS.items() for name in unittest.TestLoader().getTestCaseNames(cls)}
+BEHAVIORS = {
+    (topic, name): getattr(cls, name)
+    for topic, cls in TOPICS.items()
+    for name in unittest.TestLoader().getTestCaseNames(cls)
+}
 
 
 class Driver(Cluster):
@@ -35,21 +39,30 @@ class Driver(Cluster):
     def __init__(self, framework, package):
         super().__init__()
         self.process = None
-        self.env = {name: value for name, value in self.env.items() if not name.startswith("RAY_")} | {
-            "BEHAVIORS_FRAMEWORK": framework,
-            "HOME": str(self.directory),
-            "TMPDIR": str(self.directory),
-            "OMP_NUM_THREADS": "1",
-            "PYTHONDONTWRITEBYTECODE": "1",
-            "PYTHONPATH": os.pathsep.join(map(str, [package, TOP / "tests" / "ecosystem", TOP / "tests"])),
-            "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER": "0",  # On Linux too, this keeps Ray on the loopback interface.
-            "RAY_USAGE_STATS_ENABLED": "0",
-        }
+        self.env = (
+            {name: value for name, value in self.env.items() if not name.startswith("RAY_")}
+            | {
+                "BEHAVIORS_FRAMEWORK": framework,
+                "HOME": str(self.directory),
+                "TMPDIR": str(self.directory),
+                "OMP_NUM_THREADS": "1",
+                "PYTHONDONTWRITEBYTECODE": "1",
+                "PYTHONPATH": os.pathsep.join(
+                    map(str, [package, TOP / "tests" / "ecosystem", TOP / "tests"])
+                ),
+                "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER": "0",  # On Linux too, this keeps Ray on the loopback interface.
+                "RAY_USAGE_STATS_ENABLED": "0",
+            }
+        )
         # Without this file, Ray queries the metadata addresses of cloud providers, even if usage statistics are disabled.
         (self.directory / "ray_bootstrap_config.yaml").write_text("{}\n")
 
     def stop_process(self, process):
-        family = [psutil.Process(process.pid), *psutil.Process(process.pid).children(recursive=True)] if process.poll() is None else []
+        family = (
+            [psutil.Process(process.pid), *psutil.Process(process.pid).children(recursive=True)]
+            if process.poll() is None
+            else []
+        )
         process.stdin.close()
         with contextlib.suppress(subprocess.TimeoutExpired):
             process.wait(EXIT_TIMEOUT_SECONDS)
@@ -65,14 +78,20 @@ class Driver(Cluster):
         outcome = self.work / f"{topic}.{name}"
         self.process.stdin.write(f"{topic} {name}\n".encode())
         try:
-            wait_until(lambda: outcome.exists() or self.process.poll() is not None, timeout=TIME_LIMIT_SECONDS)
+            wait_until(
+                lambda: outcome.exists() or self.process.poll() is not None, timeout=TIME_LIMIT_SECONDS
+            )
         except AssertionError:
             self.process.send_signal(signal.SIGUSR1)
             with contextlib.suppress(AssertionError):
                 prints(self.process, r"driver\.py\", line \d+ in main", timeout=10)
             self.stop_process(self.process)
             return f"timed out after {TIME_LIMIT_SECONDS} s:\n{self.process.output()[-8000:]}"
-        return outcome.read_text() if outcome.exists() else f"the driver exited with {self.process.returncode}:\n{self.process.output()[-8000:]}"
+        return (
+            outcome.read_text()
+            if outcome.exists()
+            else f"the driver exited with {self.process.returncode}:\n{self.process.output()[-8000:]}"
+        )
 
 
 def with_behaviors(cls):
@@ -94,7 +113,9 @@ class OnRay(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         package = require_packages("ray==2.61.0")
-        sys.path.remove(package)  # Ray's dependencies must not replace those of the other tests in this process.
+        sys.path.remove(
+            package
+        )  # Ray's dependencies must not replace those of the other tests in this process.
         cls.driver = cls.enterClassContext(Driver("ray", package))
 
 
@@ -115,7 +136,9 @@ class OnTroupeRay(OnTroupe):
 
 class Differences(unittest.TestCase):
     def test_each_has_a_behavior(self):
-        self.assertEqual({test.difference for test in BEHAVIORS.values() if hasattr(test, "difference")}, set(DIFFERENCES))
+        self.assertEqual(
+            {test.difference for test in BEHAVIORS.values() if hasattr(test, "difference")}, set(DIFFERENCES)
+        )
 
     def test_the_migration_page_lists_each(self):
         page = " ".join((TOP / "docs" / "migration.md").read_text().replace("`", "").lower().split())

@@ -27,7 +27,9 @@ class IsolatedCase(EcosystemCase):
                     print(f"the tests of {type(self).__module__} in network namespaces", file=file)
             self.skipTest("cannot create network namespaces, which requires root and the ip command")
         super().setUp()
-        self.package = Path(os.environ.get("TROUPE_TEST_PACKAGE") or Path(shutil.which("troupe")).parents[1] / "python").resolve()
+        self.package = Path(
+            os.environ.get("TROUPE_TEST_PACKAGE") or Path(shutil.which("troupe")).parents[1] / "python"
+        ).resolve()
         self.network = network.Namespaces(len(self.hosts), f"troupe-ray-{os.getpid()}")
         self.addCleanup(self.network.remove)
         self.env["HOME"] = str(self.directory)
@@ -41,19 +43,43 @@ class TwoHostsCase(IsolatedCase):
     def setUp(self):
         super().setUp()
         self.env |= {
-            "PYTHONPATH": str(self.package), "TMPDIR": str(self.directory), "TROUPE_TOKEN": "5a" * 32, "TROUPE_HEAD": f"{self.network.address(0)}:7000",
-            "GLOO_SOCKET_IFNAME": "eth", "HF_HUB_OFFLINE": "1",
+            "PYTHONPATH": str(self.package),
+            "TMPDIR": str(self.directory),
+            "TROUPE_TOKEN": "5a" * 32,
+            "TROUPE_HEAD": f"{self.network.address(0)}:7000",
+            "GLOO_SOCKET_IFNAME": "eth",
+            "HF_HUB_OFFLINE": "1",
         }
 
     def on(self, index, prefix=()):
-        return {"prefix": self.network.command(index, prefix), "TROUPE_HOME": str(self.directory / self.hosts[index])}
+        return {
+            "prefix": self.network.command(index, prefix),
+            "TROUPE_HOME": str(self.directory / self.hosts[index]),
+        }
 
     def start_own_head(self):
-        self.start_head("--host", self.network.address(0), "--port", "7000", "--heartbeat-timeout", self.heartbeat_timeout, **self.on(0))
+        self.start_head(
+            "--host",
+            self.network.address(0),
+            "--port",
+            "7000",
+            "--heartbeat-timeout",
+            self.heartbeat_timeout,
+            **self.on(0),
+        )
 
     def start_own_node(self, index, prefix=()):
-        return self.start_node("--name", self.hosts[index], "--host", self.network.address(index), "--resource", f"{self.hosts[index]}=1", "--object-memory", "256MiB",
-                               **self.on(index, prefix))
+        return self.start_node(
+            "--name",
+            self.hosts[index],
+            "--host",
+            self.network.address(index),
+            "--resource",
+            f"{self.hosts[index]}=1",
+            "--object-memory",
+            "256MiB",
+            **self.on(index, prefix),
+        )
 
     def start_cluster(self, heartbeat_timeout="60s", second_prefix=()):
         self.heartbeat_timeout = heartbeat_timeout
@@ -75,15 +101,32 @@ class ComparisonCase(IsolatedCase):
         ray = require_packages(self.ray)
         sys.path.remove(ray)  # Ray's dependencies must not replace those of the other tests in this process.
         self.packages = {"ray": ray, "troupe": str(self.package)}
-        self.env |= {"RAY_TMPDIR": str(self.directory), "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER": "0", "RAY_USAGE_STATS_ENABLED": "0", "RAY_AUTH_MODE": "disabled"}
-        (self.directory / "ray_bootstrap_config.yaml").write_text("{}\n")  # Without it, Ray queries the metadata addresses of clouds.
+        self.env |= {
+            "RAY_TMPDIR": str(self.directory),
+            "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER": "0",
+            "RAY_USAGE_STATS_ENABLED": "0",
+            "RAY_AUTH_MODE": "disabled",
+        }
+        (self.directory / "ray_bootstrap_config.yaml").write_text(
+            "{}\n"
+        )  # Without it, Ray queries the metadata addresses of clouds.
 
     def launch(self, framework, program):
         (work := self.work / framework).mkdir(exist_ok=True)
-        command = [sys.executable, *(("-m", "troupe.ray") if framework == "troupe" else ()), shutil.copy(PROGRAMS / program, work)]
+        command = [
+            sys.executable,
+            *(("-m", "troupe.ray") if framework == "troupe" else ()),
+            shutil.copy(PROGRAMS / program, work),
+        ]
         with (work / "output").open("w") as output:  # What Ray leaves running would hold a pipe open.
-            process = subprocess.Popen(self.network.command(0, command), cwd=work, env=self.env | {"PYTHONPATH": self.packages[framework]},
-                                       stdout=output, stderr=output, **self.process_defaults)
+            process = subprocess.Popen(
+                self.network.command(0, command),
+                cwd=work,
+                env=self.env | {"PYTHONPATH": self.packages[framework]},
+                stdout=output,
+                stderr=output,
+                **self.process_defaults,
+            )
         self.addCleanup(self.stop_process, process)
         return process
 

@@ -54,12 +54,19 @@ class Photos(TwoHostsCase):
             (self.work / name).mkdir()
         random = np.random.default_rng(0)
         for number in range(PHOTOS):
-            pattern = Image.fromarray(random.integers(256, size=(*random.integers(2, 30, size=2), 3), dtype="uint8"))
-            pattern.resize((80 + number, int(random.integers(80, 300)))).save(self.work / "photos" / f"{number:03}.{'jpg' if number % 4 else 'png'}")
+            pattern = Image.fromarray(
+                random.integers(256, size=(*random.integers(2, 30, size=2), 3), dtype="uint8")
+            )
+            pattern.resize((80 + number, int(random.integers(80, 300)))).save(
+                self.work / "photos" / f"{number:03}.{'jpg' if number % 4 else 'png'}"
+            )
 
     def assert_labels_of_a_loop(self):
         self.call(sys.executable, "label_photos.py", self.weights, "loop")
-        labels, expected = parquet.read_table(self.work / "labels"), parquet.read_table(self.work / "expected.parquet")
+        labels, expected = (
+            parquet.read_table(self.work / "labels"),
+            parquet.read_table(self.work / "expected.parquet"),
+        )
         self.assertEqual(labels.schema, expected.schema)
         self.assertEqual(labels.drop_columns("score").to_pylist(), expected.drop_columns("score").to_pylist())
         np.testing.assert_allclose(labels["score"], expected["score"], atol=1e-3)
@@ -88,7 +95,9 @@ class Photos(TwoHostsCase):
     def test_a_host_has_another_directory_for_the_output(self):
         self.prepare()
         (self.work / "labels").mkdir()
-        self.start_cluster(second_prefix=["unshare", "--mount", "sh", "-c", 'mount -t tmpfs none labels && exec "$@"', "sh"])
+        self.start_cluster(
+            second_prefix=["unshare", "--mount", "sh", "-c", 'mount -t tmpfs none labels && exec "$@"', "sh"]
+        )
         self.finish(self.launch("label_photos.py", self.weights))
         self.assert_labels_of_a_loop()
 
@@ -101,7 +110,10 @@ class RayData(ComparisonCase):
     @slow
     def test_batch_inference(self):
         result = self.compare("data_batch_inference.py")
-        self.assertEqual([len(result["arrays"]), len(result["photos"][1]), len(result["table"]), len(result["texts"])], [50, 20, 60, 3])
+        self.assertEqual(
+            [len(result["arrays"]), len(result["photos"][1]), len(result["table"]), len(result["texts"])],
+            [50, 20, 60, 3],
+        )
 
     @slow
     def test_training_input(self):
@@ -110,7 +122,9 @@ class RayData(ComparisonCase):
 
     @slow
     def test_api(self):
-        soundfile = require_packages("soundfile==0.13.1", "cffi==2.1.1", "pycparser==3.13", dependencies=False)
+        soundfile = require_packages(
+            "soundfile==0.13.1", "cffi==2.1.1", "pycparser==3.13", dependencies=False
+        )
         sys.path.remove(soundfile)
         self.packages = {framework: f"{path}:{soundfile}" for framework, path in self.packages.items()}
         result, expected = self.result("troupe", "data_api.py"), self.result("ray", "data_api.py")

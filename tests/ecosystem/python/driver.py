@@ -15,10 +15,18 @@ PR_SET_PDEATHSIG = 1
 
 
 def main():
-    ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, ctypes.c_ulong(signal.SIGKILL))  # Both clusters end with their driver.
+    ctypes.CDLL(None).prctl(
+        PR_SET_PDEATHSIG, ctypes.c_ulong(signal.SIGKILL)
+    )  # Both clusters end with their driver.
     faulthandler.register(signal.SIGUSR1)
-    signal.signal(signal.SIGINT, signal.default_int_handler)  # Ray cannot cancel in workers that inherit an ignored SIGINT.
-    options = {"include_dashboard": False, "_node_ip_address": "127.0.0.1", "_temp_dir": tempfile.gettempdir()} if ON_RAY else {}
+    signal.signal(
+        signal.SIGINT, signal.default_int_handler
+    )  # Ray cannot cancel in workers that inherit an ignored SIGINT.
+    options = (
+        {"include_dashboard": False, "_node_ip_address": "127.0.0.1", "_temp_dir": tempfile.gettempdir()}
+        if ON_RAY
+        else {}
+    )
     api.init("local", **CLUSTER, **options)
     for line in sys.stdin:
         topic, name = line.split()

@@ -22,7 +22,11 @@ CLUSTER = {"num_cpus": 4, "num_gpus": 2, "resources": {"licenses": 2}, "object_s
 api = importlib.import_module(NAME) if NAME else None
 util = strategies = exit_actor = TaskError = ActorError = None
 if HAS_RAY_NAMES:
-    util, strategies, exit_actor = api.util, importlib.import_module(f"{NAME}.util.scheduling_strategies"), api.actor.exit_actor
+    util, strategies, exit_actor = (
+        api.util,
+        importlib.import_module(f"{NAME}.util.scheduling_strategies"),
+        api.actor.exit_actor,
+    )
     TaskError, ActorError = api.exceptions.RayTaskError, api.exceptions.RayActorError
 elif api:
     util, strategies, exit_actor = api, api, api.exit_actor

@@ -21,7 +21,9 @@ class Libraries(TwoHostsCase):
         super().setUp()
         self.env |= {
             "PYTHONPATH": f"{self.package}:{install_requirements(HERE / 'requirements.txt')}",
-            "FLWR_TELEMETRY_ENABLED": "0", "FLWR_DISABLE_UPDATE_CHECK": "1", "HAMILTON_TELEMETRY_ENABLED": "false",
+            "FLWR_TELEMETRY_ENABLED": "0",
+            "FLWR_DISABLE_UPDATE_CHECK": "1",
+            "HAMILTON_TELEMETRY_ENABLED": "false",
         }
         self.start_cluster()
 
@@ -29,7 +31,9 @@ class Libraries(TwoHostsCase):
         (self.work / "hosts").mkdir()
         (self.work / "hosts" / "sitecustomize.py").write_text(RECORD_HOST + startup)
         self.env["PYTHONPATH"] += f":{self.work / 'hosts'}"
-        self.assertIn("equal", self.finish(self.launch(program, python=(python, "-m", "troupe.ray"))).splitlines())
+        self.assertIn(
+            "equal", self.finish(self.launch(program, python=(python, "-m", "troupe.ray"))).splitlines()
+        )
         self.assertEqual(len(list(self.work.glob("hosts/net:*"))), len(self.hosts))
 
     def test_modin(self):

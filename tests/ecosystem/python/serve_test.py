@@ -20,7 +20,9 @@ class Serve(ComparisonCase):
 
     @slow
     def test_streaming(self):
-        self.assertEqual(self.compare("serve_streaming.py")["events"], ["stream cancelled", "waiting", "call cancelled"])
+        self.assertEqual(
+            self.compare("serve_streaming.py")["events"], ["stream cancelled", "waiting", "call cancelled"]
+        )
 
     @slow
     def test_configuration(self):

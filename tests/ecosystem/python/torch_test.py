@@ -16,7 +16,11 @@ class Torch(EcosystemCase):
         self.env["PYTHONPATH"] = str(Path(shutil.which("troupe")).parents[1] / "python")
 
     def check(self, script):
-        self.call(sys.executable, "-c", "import re, torch, troupe\ntroupe.init(num_cpus=2)\n" + textwrap.dedent(script))
+        self.call(
+            sys.executable,
+            "-c",
+            "import re, torch, troupe\ntroupe.init(num_cpus=2)\n" + textwrap.dedent(script),
+        )
 
     def test_tensors_arrive_equal(self):
         self.check("""
@@ -50,8 +54,13 @@ class Torch(EcosystemCase):
             print(json.dumps([*zip(*troupe.get([troupe.remote(Probe, **one).remote().look.remote() for one in options]))]))
         """
         self.env.pop("OMP_NUM_THREADS", None)
-        outputs = (self.call(sys.executable, "-c", textwrap.dedent(script).replace("PRELOAD", preload)) for preload in ("None", "[]"))
-        (are_forked, settings, draws), (are_others_forked, expected, _) = (json.loads(output.splitlines()[-1]) for output in outputs)
+        outputs = (
+            self.call(sys.executable, "-c", textwrap.dedent(script).replace("PRELOAD", preload))
+            for preload in ("None", "[]")
+        )
+        (are_forked, settings, draws), (are_others_forked, expected, _) = (
+            json.loads(output.splitlines()[-1]) for output in outputs
+        )
         self.assertEqual((set(are_forked), set(are_others_forked), settings), ({True}, {False}, expected))
         self.assertEqual(len({draw for some in draws for draw in some}), 15)
 

@@ -54,7 +54,10 @@ with start_chromium() as browser:
 class OneMachine(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        sys.path.insert(0, os.environ.get("TROUPE_TEST_PACKAGE") or str(Path(shutil.which("troupe")).parents[1] / "python"))
+        sys.path.insert(
+            0,
+            os.environ.get("TROUPE_TEST_PACKAGE") or str(Path(shutil.which("troupe")).parents[1] / "python"),
+        )
         cls.troupe, cls.train = map(importlib.import_module, ("troupe", "troupe.train"))
         cls.troupe.init("local", num_cpus=3)
         cls.addClassCleanup(cls.troupe.shutdown)
@@ -64,21 +67,41 @@ class OneMachine(unittest.TestCase):
 
     def fit(self, loop, timeout_s=600, **settings):
         train = self.train
-        return train.TorchTrainer(loop, scaling_config=train.ScalingConfig(3), torch_config=train.TorchConfig(timeout_s=timeout_s),
-                                  run_config=train.RunConfig("run", self.directory, **settings)).fit()
+        return train.TorchTrainer(
+            loop,
+            scaling_config=train.ScalingConfig(3),
+            torch_config=train.TorchConfig(timeout_s=timeout_s),
+            run_config=train.RunConfig("run", self.directory, **settings),
+        ).fit()
 
     def test_the_first_cause_is_reported_first(self):
         def fails(how):
             if (rank := torch.distributed.get_rank()) == 1:
                 if how == "return":
                     return
-                {"raise": lambda: {}["missing"], "die": lambda: os._exit(3), "hang": lambda: time.sleep(600), "stop": lambda: os.kill(os.getpid(), signal.SIGSTOP),
-                 "raise in PyTorch": lambda: torch.ones(2) @ torch.ones(3)}[how]()
+                {
+                    "raise": lambda: {}["missing"],
+                    "die": lambda: os._exit(3),
+                    "hang": lambda: time.sleep(600),
+                    "stop": lambda: os.kill(os.getpid(), signal.SIGSTOP),
+                    "raise in PyTorch": lambda: torch.ones(2) @ torch.ones(3),
+                }[how]()
             torch.distributed.all_reduce(torch.tensor(rank))
 
-        for how, cause in (("raise", "KeyError: 'missing'"), ("raise in PyTorch", "inconsistent tensor size"), ("die", "has died"), ("hang", r"has not reached.*time.sleep\(600\)"),
-                           ("stop", "does not respond"), ("return", "has returned")):
-            with self.subTest(how), self.assertRaisesRegex(self.train.WorkerGroupError, f"(?s)^the training has failed, because rank 1 on .*{cause}") as caught:
+        for how, cause in (
+            ("raise", "KeyError: 'missing'"),
+            ("raise in PyTorch", "inconsistent tensor size"),
+            ("die", "has died"),
+            ("hang", r"has not reached.*time.sleep\(600\)"),
+            ("stop", "does not respond"),
+            ("return", "has returned"),
+        ):
+            with (
+                self.subTest(how),
+                self.assertRaisesRegex(
+                    self.train.WorkerGroupError, f"(?s)^the training has failed, because rank 1 on .*{cause}"
+                ) as caught,
+            ):
                 self.fit(lambda config, how=how: fails(how), 5 if how in ("hang", "stop", "return") else 600)
             self.assertEqual(next(iter(caught.exception.worker_failures)), 1)
 
@@ -91,13 +114,22 @@ class OneMachine(unittest.TestCase):
                 Path(directory := tempfile.mkdtemp(), str(rank)).write_text(str(step))
                 if (rank, step) == (2, 4):
                     return
-                train.report({"step": step, "score": [1, 9, 2, 3, 4][step]}, train.Checkpoint(directory), checkpoint_upload_mode=list(train.CheckpointUploadMode)[step % 2])
+                train.report(
+                    {"step": step, "score": [1, 9, 2, 3, 4][step]},
+                    train.Checkpoint(directory),
+                    checkpoint_upload_mode=list(train.CheckpointUploadMode)[step % 2],
+                )
 
         with self.assertRaisesRegex(train.WorkerGroupError, "rank 2 .* has not made a report"):
             self.fit(loop, checkpoint_config=train.CheckpointConfig(1, "score"))
         result = train.Result.from_path(self.directory / "run")
-        self.assertEqual(sorted(os.listdir(result.path)), ["checkpoint_000001", "checkpoint_000003", "checkpoints.json"])
-        self.assertEqual({path.name: path.read_text() for path in Path(result.checkpoint.path).iterdir()}, dict.fromkeys("012", "3"))
+        self.assertEqual(
+            sorted(os.listdir(result.path)), ["checkpoint_000001", "checkpoint_000003", "checkpoints.json"]
+        )
+        self.assertEqual(
+            {path.name: path.read_text() for path in Path(result.checkpoint.path).iterdir()},
+            dict.fromkeys("012", "3"),
+        )
         self.assertEqual(Path(result.get_best_checkpoint("score", "max").path).name, "checkpoint_000001")
         self.assertEqual(self.fit(lambda: train.get_checkpoint().path).return_value, result.checkpoint.path)
 
@@ -113,10 +145,19 @@ class OneMachine(unittest.TestCase):
             train.report({}, train.Checkpoint(directory.parent))
             assert checkpoint, "the first attempt fails"
 
-        run = train.RunConfig("one", "s3://runs/trainings", failure_config=train.FailureConfig(1), checkpoint_config=train.CheckpointConfig(1), worker_runtime_env={"env_vars": variables})
+        run = train.RunConfig(
+            "one",
+            "s3://runs/trainings",
+            failure_config=train.FailureConfig(1),
+            checkpoint_config=train.CheckpointConfig(1),
+            worker_runtime_env={"env_vars": variables},
+        )
         result = train.TorchTrainer(loop, scaling_config=train.ScalingConfig(2), run_config=run).fit()
         with result.checkpoint.as_directory() as directory:
-            self.assertEqual({path.name: path.read_text() for path in Path(directory, "parts").iterdir()}, {"0": "00", "1": "11"})
+            self.assertEqual(
+                {path.name: path.read_text() for path in Path(directory, "parts").iterdir()},
+                {"0": "00", "1": "11"},
+            )
         self.assertEqual(len(result.best_checkpoints), 1)
 
     def test_a_straggler_is_named(self):
@@ -126,9 +167,14 @@ class OneMachine(unittest.TestCase):
             finished = torch.zeros(1)
             while not finished:
                 time.sleep(0.3 if torch.distributed.get_rank() == 2 else 0.01)
-                torch.distributed.all_reduce(finished := torch.tensor([float("straggler" in done.read_text())]))
+                torch.distributed.all_reduce(
+                    finished := torch.tensor([float("straggler" in done.read_text())])
+                )
 
-        with done.open("w") as messages, contextlib.ExitStack() as stack:  # The engine writes to the descriptor.
+        with (
+            done.open("w") as messages,
+            contextlib.ExitStack() as stack,
+        ):  # The engine writes to the descriptor.
             stack.callback(os.dup2, os.dup(2), 2)
             os.dup2(messages.fileno(), 2)
             self.fit(loop)
@@ -141,9 +187,24 @@ class Dashboard(EcosystemCase):
     def test_the_training_page_shows_a_run(self):
         self.start_head("--port", "0", "--dashboard-port", "0", "--heartbeat-timeout", "60s")
         self.start_node("--cpus", "2", "--object-memory", "64MiB")
-        self.start(sys.executable, "-c", REPORT_AND_WAIT, PYTHONPATH=os.environ.get("TROUPE_TEST_PACKAGE") or str(Path(shutil.which("troupe")).parents[1] / "python"))
+        self.start(
+            sys.executable,
+            "-c",
+            REPORT_AND_WAIT,
+            PYTHONPATH=os.environ.get("TROUPE_TEST_PACKAGE")
+            or str(Path(shutil.which("troupe")).parents[1] / "python"),
+        )
         link = self.call("troupe", "dashboard").split()[0]
-        self.call(sys.executable, "-B", "-c", VISIT_TRAININGS, link, r"shown\trunning\t3\t1\.25\t.*\t2\t", r"(?s)shown.*Loss\s+1\.25", cwd=TOP / "tests")
+        self.call(
+            sys.executable,
+            "-B",
+            "-c",
+            VISIT_TRAININGS,
+            link,
+            r"shown\trunning\t3\t1\.25\t.*\t2\t",
+            r"(?s)shown.*Loss\s+1\.25",
+            cwd=TOP / "tests",
+        )
 
 
 class Faults(TwoHostsCase):
@@ -175,8 +236,23 @@ class Faults(TwoHostsCase):
         def rank():
             return int((self.work / f"{name}.rank.{chance.randrange(2)}").read_text())
 
-        faults = chance.sample(["kill rank", "stall rank", "cut node", "stall node", "kill driver", "stall driver", "kill head", "stall head"], 4)
-        places = [f"{chance.choice(['step', 'checkpoint'])} {step}" for step in sorted(chance.sample(range(3, 31, 3), len(faults)))]
+        faults = chance.sample(
+            [
+                "kill rank",
+                "stall rank",
+                "cut node",
+                "stall node",
+                "kill driver",
+                "stall driver",
+                "kill head",
+                "stall head",
+            ],
+            4,
+        )
+        places = [
+            f"{chance.choice(['step', 'checkpoint'])} {step}"
+            for step in sorted(chance.sample(range(3, 31, 3), len(faults)))
+        ]
         program = self.pause(name, places[0], launch)
         for fault, following in zip(faults, [*places[1:], "nowhere"], strict=True):
             self.await_pause(name, program)
@@ -187,7 +263,13 @@ class Faults(TwoHostsCase):
                 recoveries = program.output().count("is recovering")
                 self.network.cut(1)
                 self.pause(name, following)
-                wait_until(lambda program=program, before=recoveries: program.output().count("is recovering") > before, program.output, self.timeout)
+                wait_until(
+                    lambda program=program, before=recoveries: (
+                        program.output().count("is recovering") > before
+                    ),
+                    program.output,
+                    self.timeout,
+                )
                 self.network.join(1)
                 continue
             elif fault == "kill driver":
@@ -199,7 +281,9 @@ class Faults(TwoHostsCase):
                 self.kill_head()
                 self.start_own_head()
             else:
-                stalled = {"stall node": self.nodes[1], "stall driver": program, "stall head": self.head}[fault]
+                stalled = {"stall node": self.nodes[1], "stall driver": program, "stall head": self.head}[
+                    fault
+                ]
                 stalled.send_signal(signal.SIGSTOP)
                 self.pause(name, following)
                 time.sleep(chance.uniform(0.5, 3))  # This is the length of the fault.
@@ -216,14 +300,18 @@ class Faults(TwoHostsCase):
         for seed in range(FIRST_SEED, LAST_SEED + 1):
             scheme = ("fsdp2", "ddp")[seed % 2]
             if scheme not in expected:
-                expected[scheme] = self.weights_and_samples(scheme, self.launch("train_regression.py", scheme, scheme, "2", "2"))
+                expected[scheme] = self.weights_and_samples(
+                    scheme, self.launch("train_regression.py", scheme, scheme, "2", "2")
+                )
             with self.subTest(seed=seed):
                 self.assertEqual(self.disturbed(f"seed{seed}", scheme, random.Random(seed)), expected[scheme])
 
     @slow
     def test_each_sample_is_used_once_while_the_number_of_ranks_changes(self):
         self.start_cluster(heartbeat_timeout="5s")
-        program = self.pause("run", "step 4", lambda: self.launch("train_regression.py", "run", "fsdp2", "1", "3"))
+        program = self.pause(
+            "run", "step 4", lambda: self.launch("train_regression.py", "run", "fsdp2", "1", "3")
+        )
         self.await_pause("run", program)
         self.stop_process(self.nodes[1])
         self.pause("run", "step 8")
@@ -232,7 +320,9 @@ class Faults(TwoHostsCase):
         wait_until(lambda: "adds ranks" in program.output(), program.output, self.timeout)
         self.pause("run", "nowhere")
         used = self.weights_and_samples("run", program)["used"]
-        counts = collections.Counter((epoch, number) for epoch, of_ranks in used for numbers in of_ranks for number in numbers)
+        counts = collections.Counter(
+            (epoch, number) for epoch, of_ranks in used for numbers in of_ranks for number in numbers
+        )
         self.assertEqual(counts, {(epoch, number): 1 for epoch in range(3) for number in range(83)})
         self.assertEqual([len(used[step][1]) for step in (0, 7, -1)], [3, 2, 3])
 
@@ -246,7 +336,10 @@ class Faults(TwoHostsCase):
         self.network.cut(1)
         (self.work / "hold").unlink()
         self.finish(program)
-        self.assertRegex(program.output(), r"(?s)is recovering from failure 1.*starting 2 ranks in \S+, from checkpoint_000001")
+        self.assertRegex(
+            program.output(),
+            r"(?s)is recovering from failure 1.*starting 2 ranks in \S+, from checkpoint_000001",
+        )
         expected, found = (torch.load(self.work / f"{name}.pt") for name in ("undisturbed", "disturbed"))
         torch.testing.assert_close(found, expected, rtol=0, atol=0)
         self.assertFalse(torch.equal(found["trained"]["lm_head.weight"], found["initial"]["lm_head.weight"]))

@@ -16,7 +16,9 @@ class Tune(ComparisonCase):
 
     def test_pytorch(self):
         result = self.compare("tune_pytorch.py")
-        self.assertEqual((result["iterations"], result["reloaded"]), ([[0.0001, 2], [0.01, 8], [0.1, 8]], result["loss"]))
+        self.assertEqual(
+            (result["iterations"], result["reloaded"]), ([[0.0001, 2], [0.01, 8], [0.1, 8]], result["loss"])
+        )
 
     def test_search_spaces(self):
         self.compare("tune_search_spaces.py")
@@ -37,17 +39,28 @@ class Tune(ComparisonCase):
             driver = self.launch(framework, "tune_restore.py")
             wait_until((work / "held").exists, (work / "output").read_text, self.timeout)
             if framework == "ray":  # It stores its state only from time to time.
-                wait_until(lambda work=work: any(all(f"checkpoint_00000{index}" in state.read_text() for index in (1, 3))
-                                                 for state in work.glob("results/experiment/experiment_state*.json")), timeout=self.timeout)
+                wait_until(
+                    lambda work=work: any(
+                        all(f"checkpoint_00000{index}" in state.read_text() for index in (1, 3))
+                        for state in work.glob("results/experiment/experiment_state*.json")
+                    ),
+                    timeout=self.timeout,
+                )
             family = psutil.Process(driver.pid).children(recursive=True)
             driver.kill()
             driver.wait(self.timeout)
             for member in family if framework == "ray" else ():
                 with contextlib.suppress(psutil.NoSuchProcess):
                     member.kill()
-            wait_until(lambda family=family: not any(map(is_alive, family)), "the processes of the killed driver to exit")
+            wait_until(
+                lambda family=family: not any(map(is_alive, family)),
+                "the processes of the killed driver to exit",
+            )
             (work / "hold").unlink()
-        self.assertEqual(self.compare("tune_restore.py")["epochs"], [f"{x} {epoch}" for x in (1, 2, 3) for epoch in (1, 2, 3, 4)])
+        self.assertEqual(
+            self.compare("tune_restore.py")["epochs"],
+            [f"{x} {epoch}" for x in (1, 2, 3) for epoch in (1, 2, 3, 4)],
+        )
 
 
 def is_alive(process):

@@ -39,7 +39,15 @@ class Tutorial(IsolatedCase):
     @slow
     def test_the_page_trains_and_serves_a_good_model(self):
         prefix = self.directory / "prefix"
-        self.call("cmake", "--install", Path(shutil.which("troupe")).parents[1], "--component", "library", "--prefix", prefix)
+        self.call(
+            "cmake",
+            "--install",
+            Path(shutil.which("troupe")).parents[1],
+            "--component",
+            "library",
+            "--prefix",
+            prefix,
+        )
         self.env |= {"CMAKE_PREFIX_PATH": str(prefix), "PYTHONPATH": str(self.package)}
         for name, text in re.findall(r"(?s)<!-- file: (\S+) -->\n```\w*\n(.*?)```", PAGE):
             (self.work / name).write_text(text)

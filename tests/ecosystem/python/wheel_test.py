@@ -32,5 +32,11 @@ class Wheel(EcosystemCase):
         self.assertIn("Name: troupe-cluster", self.call(programs / "pip", "show", "troupe-cluster"))
         self.env["PATH"] = "/usr/bin:/bin"
         self.assertRegex(self.call(programs / "python", "-c", PROGRAM), f"42 {self.work}/venv/")
-        self.assertRegex(self.call(programs / "troupe", "run", "--local", programs / "python", "-c", PROGRAM), "^42 ")
-        self.assertEqual({path.name for path in self.work.glob("venv/lib/*/site-packages/troupe/*")} & {"py.typed", "_native.pyi"}, {"py.typed", "_native.pyi"})
+        self.assertRegex(
+            self.call(programs / "troupe", "run", "--local", programs / "python", "-c", PROGRAM), "^42 "
+        )
+        self.assertEqual(
+            {path.name for path in self.work.glob("venv/lib/*/site-packages/troupe/*")}
+            & {"py.typed", "_native.pyi"},
+            {"py.typed", "_native.pyi"},
+        )

@@ -28,7 +28,12 @@ def send(base, request):
     body = request.get("body")
     data = None if body is None else (body if isinstance(body, str) else json.dumps(body)).encode()
     try:
-        response = urllib.request.urlopen(urllib.request.Request(base + request["path"], data, {"Content-Type": request.get("type", "application/json")}), timeout=TIMEOUT_SECONDS)
+        response = urllib.request.urlopen(
+            urllib.request.Request(
+                base + request["path"], data, {"Content-Type": request.get("type", "application/json")}
+            ),
+            timeout=TIMEOUT_SECONDS,
+        )
     except urllib.error.HTTPError as error:
         response = error
     with response:
@@ -39,29 +44,68 @@ def send(base, request):
 class Directories(gateway.GatewayCase):
     @classmethod
     def setUpClass(cls):
-        cls.variables = {"PYTHONPATH": install_requirements(HERE / "requirements.txt"), "MLFLOW_DISABLE_TELEMETRY": "true", "OMP_NUM_THREADS": "1"}
-        cls.saved = Path(os.environ.get("TROUPE_SAVED") or cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.variables = {
+            "PYTHONPATH": install_requirements(HERE / "requirements.txt"),
+            "MLFLOW_DISABLE_TELEMETRY": "true",
+            "OMP_NUM_THREADS": "1",
+        }
+        cls.saved = Path(
+            os.environ.get("TROUPE_SAVED") or cls.enterClassContext(tempfile.TemporaryDirectory())
+        )
         cls.save(*(name for name in SAVERS if name not in DOWNLOADS))
 
     @classmethod
     def save(cls, *names):
         if missing := [name for name in names if not (cls.saved / f"{name}.json").exists()]:
-            variables = {**os.environ, **cls.variables, "PYTHONPATH": f"{cls.variables['PYTHONPATH']}:{HERE.parent}"}
+            variables = {
+                **os.environ,
+                **cls.variables,
+                "PYTHONPATH": f"{cls.variables['PYTHONPATH']}:{HERE.parent}",
+            }
             command = [sys.executable, "-B", "-m", "serve.saved_directories", cls.saved, *missing]
-            done = subprocess.run(command, cwd=cls.saved, env=variables, capture_output=True, text=True, timeout=TIMEOUT_SECONDS, check=False)
+            done = subprocess.run(
+                command,
+                cwd=cls.saved,
+                env=variables,
+                capture_output=True,
+                text=True,
+                timeout=TIMEOUT_SECONDS,
+                check=False,
+            )
             assert done.returncode == 0, done.stderr[-5000:]
 
     def deploy(self, path, *settings, status=0):
-        output = super().deploy(path, "requirements: false", f"env: {json.dumps(self.variables)}", *settings, status=status)
+        output = super().deploy(
+            path, "requirements: false", f"env: {json.dumps(self.variables)}", *settings, status=status
+        )
         self.base = self.address.partition("/v2/")[0] if status == 0 else ""
         return output
 
     def start_mlflow_server(self, directory):
         with socket.create_server(("127.0.0.1", 0)) as free:
             port = free.getsockname()[1]
-        command = [sys.executable, "-m", "mlflow", "models", "serve", "--model-uri", directory, "--env-manager", "local", "--port", str(port)]
+        command = [
+            sys.executable,
+            "-m",
+            "mlflow",
+            "models",
+            "serve",
+            "--model-uri",
+            directory,
+            "--env-manager",
+            "local",
+            "--port",
+            str(port),
+        ]
         log = self.enterContext(open(self.work / "mlflow.log", "w"))
-        server = subprocess.Popen(command, cwd=self.work, env={**self.env, **self.variables}, stdout=log, stderr=log, start_new_session=True)
+        server = subprocess.Popen(
+            command,
+            cwd=self.work,
+            env={**self.env, **self.variables},
+            stdout=log,
+            stderr=log,
+            start_new_session=True,
+        )
         self.addCleanup(self.stop_process, server)
         return f"http://127.0.0.1:{port}"
 
@@ -86,7 +130,9 @@ class Directories(gateway.GatewayCase):
         if "refusal" in request:
             self.assertIn(request["refusal"], text)
         elif "outputs" in request:
-            self.assert_includes({output["name"]: output["data"] for output in json.loads(text)["outputs"]}, request["outputs"])
+            self.assert_includes(
+                {output["name"]: output["data"] for output in json.loads(text)["outputs"]}, request["outputs"]
+            )
         else:
             self.assert_includes(json.loads(text), request["expected"])
 
@@ -100,7 +146,12 @@ class Directories(gateway.GatewayCase):
         output = self.deploy(self.saved / name, *requests[0].get("settings", ()))
         self.assertEqual(output.count("warning: the model does not use"), 1, output)
         self.assertRegex(output, "does not use .*download_models.py, .*wandb/")
-        self.assertNotRegex(output, "does not use.* (config.json|tokenizer.json|MLmodel|conda.yaml)" if "onnx" not in name else "does not use.* model.onnx")
+        self.assertNotRegex(
+            output,
+            "does not use.* (config.json|tokenizer.json|MLmodel|conda.yaml)"
+            if "onnx" not in name
+            else "does not use.* model.onnx",
+        )
         if reference:
             log = self.work / "mlflow.log"
             wait_until(lambda: "Uvicorn running" in log.read_text(), log.read_text, timeout=TIMEOUT_SECONDS)
@@ -117,8 +168,12 @@ class Directories(gateway.GatewayCase):
         expected = send(reference, request)
         for base in (self.base, self.base + "/m"):
             actual = send(base, request)
-            if "exactly one of the input fields" in expected[2]:  # The message lists a set, whose order differs between processes.
-                actual, expected = ((*answer[:2], "".join(sorted(answer[2]))) for answer in (actual, send(reference, request)))
+            if (
+                "exactly one of the input fields" in expected[2]
+            ):  # The message lists a set, whose order differs between processes.
+                actual, expected = (
+                    (*answer[:2], "".join(sorted(answer[2]))) for answer in (actual, send(reference, request))
+                )
                 self.assertEqual(actual, expected)
                 return
             self.assertEqual(actual, expected)
@@ -129,8 +184,15 @@ class Directories(gateway.GatewayCase):
         kind = model_kinds.cross_encoder(directory)
         self.deploy(directory)
         call = "for client in (cohere.Client, cohere.ClientV2): print(client(**options).rerank(model='m', query='bad', documents=[text]).results[0].relevance_score)"
-        scores = subprocess.check_output([sys.executable, "-c", program + call, self.base], env={**self.env, **self.variables}, timeout=TIMEOUT_SECONDS)
-        self.assert_includes(list(map(float, scores.split())), kind.library({"text": ["bad"], "text_pair": ["good " * 500]})["score"].tolist() * 2)
+        scores = subprocess.check_output(
+            [sys.executable, "-c", program + call, self.base],
+            env={**self.env, **self.variables},
+            timeout=TIMEOUT_SECONDS,
+        )
+        self.assert_includes(
+            list(map(float, scores.split())),
+            kind.library({"text": ["bad"], "text_pair": ["good " * 500]})["score"].tolist() * 2,
+        )
 
     def test_a_classifier_judges_a_language_model(self):
         """The judge's label for the text is flagged, and its other labels are not."""
@@ -139,10 +201,19 @@ class Directories(gateway.GatewayCase):
         self.deploy(self.saved / "trainer_output")
         (self.work / "model.py").write_text("def generate(model, request): yield 'good'")
         self.call("troupe", "model", "push", "chat", "model.py")
-        for label, shift, status in ((scores[1]["label"], -0.001, 400), (scores[1]["label"], 0.001, 200), ("toxic", 0, 503)):
-            (self.work / "chat.yaml").write_text(f"model: chat\nfilter: {{judge: m, check: input, labels: [{label}], threshold: {scores[1]['score'] + shift}}}")
+        for label, shift, status in (
+            (scores[1]["label"], -0.001, 400),
+            (scores[1]["label"], 0.001, 200),
+            ("toxic", 0, 503),
+        ):
+            (self.work / "chat.yaml").write_text(
+                f"model: chat\nfilter: {{judge: m, check: input, labels: [{label}], threshold: {scores[1]['score'] + shift}}}"
+            )
             self.call("troupe", "serve", "deploy", "chat.yaml")
-            self.assertEqual(send(self.base, {"path": "/v1/completions", "body": {"model": "chat", "prompt": text}})[0], status)
+            self.assertEqual(
+                send(self.base, {"path": "/v1/completions", "body": {"model": "chat", "prompt": text}})[0],
+                status,
+            )
 
 
 def add_test(name):

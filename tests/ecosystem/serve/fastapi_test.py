@@ -82,22 +82,40 @@ REQUESTS = [
 
 class Applications(gateway.GatewayCase):
     def write(self, version):
-        for path, text in {"main.py": MAIN, "static/hello.txt": "hello" * 100_000, "shop/__init__.py": "", "venv/pyvenv.cfg": "", "venv/lib/large": "x",
-                           "shop/settings.py": f"import pathlib\nVERSION, NOTES = {version}, pathlib.Path({str(self.work)!r})"}.items():
+        for path, text in {
+            "main.py": MAIN,
+            "static/hello.txt": "hello" * 100_000,
+            "shop/__init__.py": "",
+            "venv/pyvenv.cfg": "",
+            "venv/lib/large": "x",
+            "shop/settings.py": f"import pathlib\nVERSION, NOTES = {version}, pathlib.Path({str(self.work)!r})",
+        }.items():
             (file := self.work / "project" / path).parent.mkdir(parents=True, exist_ok=True)
             file.write_text(text)
 
     def deploy_project(self, version, status=0):
         self.write(version)
-        output = self.call("troupe", "serve", "deploy", "main:app", "--app-dir", "project", "--port", "0", status=status)
-        self.root = json.loads(self.call("troupe", "serve", "status", "--json").splitlines()[-1])["addresses"][0].rstrip("/")
+        output = self.call(
+            "troupe", "serve", "deploy", "main:app", "--app-dir", "project", "--port", "0", status=status
+        )
+        self.root = json.loads(self.call("troupe", "serve", "status", "--json").splitlines()[-1])[
+            "addresses"
+        ][0].rstrip("/")
         return output
 
     def responses(self, root):
         with httpx.Client(base_url=root, timeout=TIMEOUT_SECONDS, headers={"connection": "close"}) as client:
             responses = [client.request(method, path, **options) for method, path, options in REQUESTS]
-        return [(one.status_code, one.headers.get("content-type"), one.headers.get_list("set-cookie"), one.headers.get("location", "").removeprefix(root),
-                 one.headers["content-length"] if one.request.method == "HEAD" else one.content) for one in responses]
+        return [
+            (
+                one.status_code,
+                one.headers.get("content-type"),
+                one.headers.get_list("set-cookie"),
+                one.headers.get("location", "").removeprefix(root),
+                one.headers["content-length"] if one.request.method == "HEAD" else one.content,
+            )
+            for one in responses
+        ]
 
     def test_the_responses_are_those_of_uvicorn(self):
         self.assertIn("WebSockets are not supported, so /live is not served", self.deploy_project(1))
@@ -107,19 +125,26 @@ class Applications(gateway.GatewayCase):
         wait_until(lambda: socket.create_connection(("127.0.0.1", port)).close() is None)
         actual = self.responses(self.root)
         wait_until((self.work / "task").exists, "the background task")
-        for request, ours, theirs in zip(REQUESTS, actual, self.responses(f"http://127.0.0.1:{port}"), strict=True):
+        for request, ours, theirs in zip(
+            REQUESTS, actual, self.responses(f"http://127.0.0.1:{port}"), strict=True
+        ):
             self.assertEqual(ours, theirs, request[:2])
         with self.assertRaises(httpx.RemoteProtocolError):
             httpx.get(self.root + "/events?fails=true", timeout=TIMEOUT_SECONDS)
         self.call("troupe", "model", "pull", "project", "pulled")
-        self.assertEqual(sorted(path.name for path in (self.work / "pulled").iterdir()), ["main.py", "shop", "static"])
+        self.assertEqual(
+            sorted(path.name for path in (self.work / "pulled").iterdir()), ["main.py", "shop", "static"]
+        )
 
     def test_an_update_under_load_fails_no_request(self):
         self.deploy_project(1)
         stop = threading.Event()
 
         def keep_asking():
-            connection, seen = http.client.HTTPConnection(self.root.removeprefix("http://"), timeout=TIMEOUT_SECONDS), []
+            connection, seen = (
+                http.client.HTTPConnection(self.root.removeprefix("http://"), timeout=TIMEOUT_SECONDS),
+                [],
+            )
             while not stop.is_set() or seen[-1:] != [(200, b"2")]:
                 connection.request("GET", "/version")
                 response = connection.getresponse()
@@ -127,7 +152,10 @@ class Applications(gateway.GatewayCase):
             connection.close()
             return set(seen)
 
-        with concurrent.futures.ThreadPoolExecutor(4) as clients, httpx.stream("GET", self.root + "/events", timeout=TIMEOUT_SECONDS) as stream:
+        with (
+            concurrent.futures.ThreadPoolExecutor(4) as clients,
+            httpx.stream("GET", self.root + "/events", timeout=TIMEOUT_SECONDS) as stream,
+        ):
             lines = filter(None, stream.iter_lines())
             self.assertEqual((stream.status_code, next(lines)), (201, "data: 1"))
             running = [clients.submit(keep_asking) for _ in range(4)]
@@ -136,7 +164,9 @@ class Applications(gateway.GatewayCase):
                 self.deploy_project(2)
             finally:
                 stop.set()
-            self.assertEqual(set().union(*(client.result() for client in running)), {(200, b"1"), (200, b"2")})
+            self.assertEqual(
+                set().union(*(client.result() for client in running)), {(200, b"1"), (200, b"2")}
+            )
             self.assertFalse((self.work / "stopped1").exists())
             (self.work / "go").touch()
             self.assertEqual(list(lines), ["data: 1"])

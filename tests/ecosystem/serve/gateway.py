@@ -32,11 +32,15 @@ class GatewayCase(EcosystemCase):
         """Pushes the path as the model `m` and deploys it. Returns the output of both commands."""
         output = self.call("troupe", "model", "push", "m", path)
         (self.work / "m.yaml").write_text("\n".join(("model: m", *settings)))
-        output += self.call("troupe", "serve", "deploy", "m.yaml", "--port", "0", "--grpc-port", "0", status=status)
+        output += self.call(
+            "troupe", "serve", "deploy", "m.yaml", "--port", "0", "--grpc-port", "0", status=status
+        )
         if status == 0:
             served = json.loads(self.call("troupe", "serve", "status", "--json"))
             self.address = served["addresses"][0]
-            self.http = http.InferenceServerClient(self.address.split("/")[2], network_timeout=TIMEOUT_SECONDS)
+            self.http = http.InferenceServerClient(
+                self.address.split("/")[2], network_timeout=TIMEOUT_SECONDS
+            )
             self.grpc = grpc.InferenceServerClient(served["grpc_addresses"][0])
             self.addCleanup(self.http.close)
             self.addCleanup(self.grpc.close)
@@ -52,7 +56,9 @@ class GatewayCase(EcosystemCase):
             result = self.grpc.infer("m", tensors, **options)
             return {output.name: result.as_numpy(output.name) for output in result.get_response().outputs}
         result = self.http.infer("m", tensors, **options)
-        return {output["name"]: result.as_numpy(output["name"]) for output in result.get_response()["outputs"]}
+        return {
+            output["name"]: result.as_numpy(output["name"]) for output in result.get_response()["outputs"]
+        }
 
     def assert_serves(self, inputs, expected, *, tolerance=0, protocols=("http", "json", "grpc"), **options):
         """Compares the names, dtypes, shapes and values of all outputs."""

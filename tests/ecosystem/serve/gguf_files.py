@@ -23,8 +23,15 @@ def add_tokenizer(writer, directory, config):
     writer.add_tokenizer_model("gpt2")
     writer.add_tokenizer_pre("smollm")
     writer.add_token_list(tokens)
-    writer.add_token_types([gguf.TokenType.CONTROL if index in special else gguf.TokenType.NORMAL for index in range(len(tokens))])
-    writer.add_token_merges([merge if isinstance(merge, str) else " ".join(merge) for merge in tokenizer["model"]["merges"]])
+    writer.add_token_types(
+        [
+            gguf.TokenType.CONTROL if index in special else gguf.TokenType.NORMAL
+            for index in range(len(tokens))
+        ]
+    )
+    writer.add_token_merges(
+        [merge if isinstance(merge, str) else " ".join(merge) for merge in tokenizer["model"]["merges"]]
+    )
     writer.add_bos_token_id(config["bos_token_id"])
     writer.add_eos_token_id(config["eos_token_id"])
     writer.add_add_bos_token(False)
@@ -58,7 +65,9 @@ def write_model(directory, output):
             if projection in name:
                 weights = interleave_halves(weights, config[heads])
         kind = gguf.GGMLQuantizationType.Q8_0 if weights.ndim == 2 else gguf.GGMLQuantizationType.F32
-        writer.add_tensor(names.get_name(name, try_suffixes=(".weight",)), gguf.quantize(weights, kind), raw_dtype=kind)
+        writer.add_tensor(
+            names.get_name(name, try_suffixes=(".weight",)), gguf.quantize(weights, kind), raw_dtype=kind
+        )
     finish(writer)
 
 
@@ -71,7 +80,9 @@ def write_random_adapter(directory, output, seed):
     writer.add_float32("adapter.lora.alpha", 4)
     for layer in range(config["num_hidden_layers"]):
         for part, shape in (("a", (4, config["hidden_size"])), ("b", (config["hidden_size"], 4))):
-            writer.add_tensor(f"blk.{layer}.attn_output.weight.lora_{part}", random.normal(0, 0.2, shape).astype(np.float32))
+            writer.add_tensor(
+                f"blk.{layer}.attn_output.weight.lora_{part}", random.normal(0, 0.2, shape).astype(np.float32)
+            )
     finish(writer)
 
 

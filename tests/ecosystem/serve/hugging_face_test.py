@@ -23,7 +23,11 @@ class HuggingFace(gateway.GatewayCase):
     def download(self, name, *more):
         import huggingface_hub
 
-        return pathlib.Path(huggingface_hub.snapshot_download(name, allow_patterns=["*.json", "*.txt", "model.safetensors", *more]))
+        return pathlib.Path(
+            huggingface_hub.snapshot_download(
+                name, allow_patterns=["*.json", "*.txt", "model.safetensors", *more]
+            )
+        )
 
     @needs_model(MINILM)
     def test_embeddings_with_and_without_sentence_transformers(self):
@@ -41,7 +45,9 @@ class HuggingFace(gateway.GatewayCase):
             states = dict(library[0].auto_model(torch.from_numpy(ids)))
         for settings in ((), (f"env: {{PYTHONPATH: {hidden}}}",)):
             self.assertIn("recognized the directory as huggingface", self.deploy(directory, *settings))
-            self.assert_serves({"text": texts(*sentences)}, {"embedding": library.encode(sentences)}, tolerance=1e-6)
+            self.assert_serves(
+                {"text": texts(*sentences)}, {"embedding": library.encode(sentences)}, tolerance=1e-6
+            )
             self.assert_serves({"input_ids": ids}, states, tolerance=1e-5)
             self.assert_rejects({"text": np.float32([1])}, "BYTES")
 
@@ -57,13 +63,19 @@ class HuggingFace(gateway.GatewayCase):
         with torch.no_grad():
             logits = classify.model(**classify.tokenizer(TEXTS, padding=True, return_tensors="pt")).logits
         expected = {"logits": logits, "scores": logits.softmax(1), "label": [one["label"] for one in best]}
-        self.assert_serves({"text": texts(*TEXTS)}, {**expected, "score": np.float32([one["score"] for one in best])}, tolerance=1e-5)
+        self.assert_serves(
+            {"text": texts(*TEXTS)},
+            {**expected, "score": np.float32([one["score"] for one in best])},
+            tolerance=1e-5,
+        )
         long = "good " * 600
         self.assert_rejects({"text": texts(long)}, "602 tokens, but the maximum is 512")
         truncated = self.infer("grpc", {"text": texts(long)}, parameters={"truncation": True})
         self.assertAlmostEqual(truncated["score"][0], classify(long, truncation=True)[0]["score"], delta=1e-5)
 
-        shutil.copytree(directory, self.work / "bare", ignore=shutil.ignore_patterns("vocab*", "tokenizer*", "onnx"))
+        shutil.copytree(
+            directory, self.work / "bare", ignore=shutil.ignore_patterns("vocab*", "tokenizer*", "onnx")
+        )
         self.assertIn("the tokenizer is missing", self.deploy(self.work / "bare", status=1))
 
     @needs_model("microsoft/resnet-50")

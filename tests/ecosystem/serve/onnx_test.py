@@ -22,7 +22,10 @@ def run_library(file, inputs):
 class Onnx(gateway.GatewayCase):
     def save(self, nodes, inputs, outputs):
         graph = helper.make_graph(nodes, "graph", inputs, outputs)
-        onnx.save(helper.make_model(graph, ir_version=9, opset_imports=[helper.make_opsetid("", 18)]), self.work / "m.onnx")
+        onnx.save(
+            helper.make_model(graph, ir_version=9, opset_imports=[helper.make_opsetid("", 18)]),
+            self.work / "m.onnx",
+        )
         return self.work / "m.onnx"
 
     @needs_model("microsoft/resnet-50")
@@ -45,8 +48,13 @@ class Onnx(gateway.GatewayCase):
         import huggingface_hub
 
         files = ["config.json", "onnx/model.onnx", "onnx/model_quantized.onnx"]
-        directory = huggingface_hub.snapshot_download("Xenova/all-MiniLM-L6-v2", allow_patterns=files, local_dir=self.work / "hub")
-        self.assertIn("several files could be the model (onnx/model.onnx, onnx/model_quantized.onnx)", self.deploy(directory, status=1))
+        directory = huggingface_hub.snapshot_download(
+            "Xenova/all-MiniLM-L6-v2", allow_patterns=files, local_dir=self.work / "hub"
+        )
+        self.assertIn(
+            "several files could be the model (onnx/model.onnx, onnx/model_quantized.onnx)",
+            self.deploy(directory, status=1),
+        )
         ids = np.arange(1000, 1014).reshape(2, 7)
         tokens = {"token_type_ids": np.zeros_like(ids), "input_ids": ids, "attention_mask": np.ones_like(ids)}
         for file in files[1:]:
@@ -61,9 +69,15 @@ class Onnx(gateway.GatewayCase):
         import skl2onnx
         from sklearn import compose, linear_model, pipeline, preprocessing
 
-        table = pandas.DataFrame({"color": np.array(["red", "grün"] * 5, object), "size": np.arange(10, dtype=np.float32)})
-        encoder = compose.make_column_transformer((preprocessing.OneHotEncoder(), ["color"]), remainder="passthrough")
-        model = pipeline.make_pipeline(encoder, linear_model.LogisticRegression()).fit(table, ["stop", "go"] * 5)
+        table = pandas.DataFrame(
+            {"color": np.array(["red", "grün"] * 5, object), "size": np.arange(10, dtype=np.float32)}
+        )
+        encoder = compose.make_column_transformer(
+            (preprocessing.OneHotEncoder(), ["color"]), remainder="passthrough"
+        )
+        model = pipeline.make_pipeline(encoder, linear_model.LogisticRegression()).fit(
+            table, ["stop", "go"] * 5
+        )
         types = skl2onnx.common.data_types
         declared = [("color", types.StringTensorType([None, 1])), ("size", types.FloatTensorType([None, 1]))]
         onnx.save(skl2onnx.convert_sklearn(model, initial_types=declared), self.work / "m.onnx")
@@ -71,7 +85,10 @@ class Onnx(gateway.GatewayCase):
         inputs = {"color": np.array([["red"], ["grün"]], object), "size": np.float32([[1], [2]])}
         expected = run_library(self.work / "m.onnx", inputs)
         self.assertEqual(list(expected["output_label"]), ["stop", "go"])
-        self.assert_serves(inputs, {**expected, "output_probability": [json.dumps(row) for row in expected["output_probability"]]})
+        self.assert_serves(
+            inputs,
+            {**expected, "output_probability": [json.dumps(row) for row in expected["output_probability"]]},
+        )
 
     def test_unknown_ranks_and_inputs_of_different_lengths(self):
         tensor = helper.make_tensor_value_info
@@ -80,8 +97,16 @@ class Onnx(gateway.GatewayCase):
             helper.make_node("IsNaN", ["y"], ["missing"]),
             helper.make_node("Size", ["x"], ["size"]),
         ]
-        outputs = [tensor("y", TensorProto.FLOAT, None), tensor("missing", TensorProto.BOOL, None), tensor("size", TensorProto.INT64, [])]
-        file = self.save(nodes, [tensor("x", TensorProto.FLOAT, None), tensor("shape", TensorProto.INT64, ["rank"])], outputs)
+        outputs = [
+            tensor("y", TensorProto.FLOAT, None),
+            tensor("missing", TensorProto.BOOL, None),
+            tensor("size", TensorProto.INT64, []),
+        ]
+        file = self.save(
+            nodes,
+            [tensor("x", TensorProto.FLOAT, None), tensor("shape", TensorProto.INT64, ["rank"])],
+            outputs,
+        )
         self.deploy(file, "batching: {size: 8}")
         for shape in ([6], [3, 1, 2]):
             inputs = {"x": np.float32([[1, np.nan, 3], [np.inf, 5, -np.inf]]), "shape": np.array(shape)}
@@ -91,15 +116,28 @@ class Onnx(gateway.GatewayCase):
 
     def test_bf16(self):
         tensor = helper.make_tensor_value_info
-        nodes = [helper.make_node("Cast", ["x"], ["wide"], to=TensorProto.FLOAT), helper.make_node("Identity", ["x"], ["same"])]
+        nodes = [
+            helper.make_node("Cast", ["x"], ["wide"], to=TensorProto.FLOAT),
+            helper.make_node("Identity", ["x"], ["same"]),
+        ]
         outputs = [tensor("wide", TensorProto.FLOAT, ["n"]), tensor("same", TensorProto.BFLOAT16, ["n"])]
         self.deploy(self.save(nodes, [tensor("x", TensorProto.BFLOAT16, ["n"])], outputs), "backend: python")
         for protocol in ("http", "grpc"):
             served = self.infer(protocol, {"x": np.float32([1.5, -2])})
-            self.assertEqual({name: array.tolist() for name, array in served.items()}, {"wide": [1.5, -2], "same": [1.5, -2]})
+            self.assertEqual(
+                {name: array.tolist() for name, array in served.items()},
+                {"wide": [1.5, -2], "same": [1.5, -2]},
+            )
 
     def test_every_datatype_and_an_empty_tensor(self):
-        dtypes = ["bool", "float16", "float32", "float64", "object", *(f"{sign}int{bits}" for sign in ("", "u") for bits in (8, 16, 32, 64))]
+        dtypes = [
+            "bool",
+            "float16",
+            "float32",
+            "float64",
+            "object",
+            *(f"{sign}int{bits}" for sign in ("", "u") for bits in (8, 16, 32, 64)),
+        ]
         kinds = {name: helper.np_dtype_to_tensor_dtype(np.dtype(name)) for name in dtypes}
         file = self.save(
             [helper.make_node("Identity", [name], [f"same_{name}"]) for name in dtypes],
@@ -107,7 +145,10 @@ class Onnx(gateway.GatewayCase):
             [helper.make_tensor_value_info(f"same_{name}", kinds[name], ["n"]) for name in dtypes],
         )
         self.deploy(file)
-        inputs = {name: np.array([np.iinfo(name).min, np.iinfo(name).max] if "int" in name else [0, 0.1], name) for name in dtypes}
+        inputs = {
+            name: np.array([np.iinfo(name).min, np.iinfo(name).max] if "int" in name else [0, 0.1], name)
+            for name in dtypes
+        }
         inputs["object"] = np.array(["", "müde 😀"], object)
         self.assert_serves(inputs, run_library(file, inputs), protocols=("http", "grpc"))
         empty = {name: array[:0] for name, array in inputs.items()}

@@ -21,14 +21,19 @@ from . import gateway, gguf_files
 
 SMOL = "HuggingFaceTB/SmolLM2-135M-Instruct"
 MINILM = "sentence-transformers/all-MiniLM-L6-v2"
-QUESTION = [{"role": "system", "content": "Answer briefly."}, {"role": "user", "content": "What is the capital of France? Réponds 😀"}]
+QUESTION = [
+    {"role": "system", "content": "Answer briefly."},
+    {"role": "user", "content": "What is the capital of France? Réponds 😀"},
+]
 GREEDY = {"temperature": 0, "max_tokens": 16}
 
 
 def download(name):
     import huggingface_hub
 
-    return pathlib.Path(huggingface_hub.snapshot_download(name, allow_patterns=["*.json", "*.txt", "model.safetensors"]))
+    return pathlib.Path(
+        huggingface_hub.snapshot_download(name, allow_patterns=["*.json", "*.txt", "model.safetensors"])
+    )
 
 
 def client_for(base_url):
@@ -52,7 +57,13 @@ class OpenAiCase(gateway.GatewayCase):
         """Returns a client of an engine that Troupe has not started."""
         port = free_port()
         engine = self.start(*command, "--host", "127.0.0.1", "--port", port)
-        wait_until(lambda: engine.poll() is not None or re.search("server is listening|Uvicorn running", engine.output()), "the engine", self.timeout)
+        wait_until(
+            lambda: (
+                engine.poll() is not None or re.search("server is listening|Uvicorn running", engine.output())
+            ),
+            "the engine",
+            self.timeout,
+        )
         self.assertIsNone(engine.poll(), engine.output())
         return self.enterContext(client_for(f"http://127.0.0.1:{port}/v1"))
 
@@ -60,29 +71,70 @@ class OpenAiCase(gateway.GatewayCase):
         expected = engine.chat.completions.create(model=model, messages=QUESTION, **GREEDY)
         self.assertIn("Paris", expected.choices[0].message.content)
         answer = self.client.chat.completions.create(model="chat", messages=QUESTION, **GREEDY)
-        self.assertEqual((answer.model, answer.choices, answer.usage.total_tokens), ("chat", expected.choices, expected.usage.total_tokens))
-        with self.client.chat.completions.stream(model="chat", messages=QUESTION, stream_options={"include_usage": True}, **GREEDY) as stream:
+        self.assertEqual(
+            (answer.model, answer.choices, answer.usage.total_tokens),
+            ("chat", expected.choices, expected.usage.total_tokens),
+        )
+        with self.client.chat.completions.stream(
+            model="chat", messages=QUESTION, stream_options={"include_usage": True}, **GREEDY
+        ) as stream:
             chunks = [event.chunk for event in stream if event.type == "chunk"]
-        self.assertEqual((streamed_text(chunks[:-1]), chunks[-1].usage.total_tokens), (expected.choices[0].message.content, expected.usage.total_tokens))
-        self.assertEqual(streamed_text(self.client.chat.completions.create(model="chat", messages=QUESTION, stream=True, **GREEDY)), streamed_text(chunks[:-1]))
-        stopped = engine.chat.completions.create(model=model, messages=QUESTION, stop=["of"], **GREEDY).choices
+        self.assertEqual(
+            (streamed_text(chunks[:-1]), chunks[-1].usage.total_tokens),
+            (expected.choices[0].message.content, expected.usage.total_tokens),
+        )
+        self.assertEqual(
+            streamed_text(
+                self.client.chat.completions.create(model="chat", messages=QUESTION, stream=True, **GREEDY)
+            ),
+            streamed_text(chunks[:-1]),
+        )
+        stopped = engine.chat.completions.create(
+            model=model, messages=QUESTION, stop=["of"], **GREEDY
+        ).choices
         self.assertNotIn("Paris", stopped[0].message.content)
-        self.assertEqual(self.client.chat.completions.create(model="chat", messages=QUESTION, stop=["of"], **GREEDY).choices, stopped)
+        self.assertEqual(
+            self.client.chat.completions.create(
+                model="chat", messages=QUESTION, stop=["of"], **GREEDY
+            ).choices,
+            stopped,
+        )
         text = engine.completions.create(model=model, prompt="1, 2, 3,", **GREEDY).choices[0].text
-        self.assertEqual(self.client.completions.create(model="chat", prompt="1, 2, 3,", **GREEDY).choices[0].text, text)
-        self.assertEqual("".join(chunk.choices[0].text for chunk in self.client.completions.create(model="chat", prompt="1, 2, 3,", stream=True, **GREEDY)), text)
+        self.assertEqual(
+            self.client.completions.create(model="chat", prompt="1, 2, 3,", **GREEDY).choices[0].text, text
+        )
+        self.assertEqual(
+            "".join(
+                chunk.choices[0].text
+                for chunk in self.client.completions.create(
+                    model="chat", prompt="1, 2, 3,", stream=True, **GREEDY
+                )
+            ),
+            text,
+        )
         asked = {"input": "What is the capital of France?", "temperature": 0, "max_output_tokens": 6}
-        response, text = self.client.responses.create(model="chat", **asked), engine.responses.create(model=model, **asked).output_text
+        response, text = (
+            self.client.responses.create(model="chat", **asked),
+            engine.responses.create(model=model, **asked).output_text,
+        )
         self.assertEqual((response.model, response.output_text), ("chat", text))
         events = list(self.client.responses.create(model="chat", stream=True, **asked))
-        self.assertEqual((events[-1].response.model, "".join(event.delta for event in events if event.type == "response.output_text.delta")), ("chat", text))
+        self.assertEqual(
+            (
+                events[-1].response.model,
+                "".join(event.delta for event in events if event.type == "response.output_text.delta"),
+            ),
+            ("chat", text),
+        )
         self.assertEqual([model.id for model in self.client.models.list()], ["chat"])
         with self.assertRaises(openai.NotFoundError) as caught:
             self.client.chat.completions.create(model="gpt-4", messages=QUESTION)
         self.assertEqual(caught.exception.code, "model_not_found")
         for is_stream in (False, True):
             with self.assertRaisesRegex(openai.BadRequestError, "8192"):
-                self.client.chat.completions.create(model="chat", messages=[{"role": "user", "content": "word " * 9000}], stream=is_stream)
+                self.client.chat.completions.create(
+                    model="chat", messages=[{"role": "user", "content": "word " * 9000}], stream=is_stream
+                )
 
     def engine_pids(self):
         """Returns the processes of this test's replicas, without their keepers."""
@@ -119,11 +171,17 @@ class Transformers(OpenAiCase):
             self.serve(directory, *settings)
             for options in ({}, {"encoding_format": "float"}):
                 response = self.client.embeddings.create(model="chat", input=texts, **options)
-                np.testing.assert_allclose([row.embedding for row in response.data], library.encode(texts), atol=1e-6)
-                self.assertEqual(response.usage.prompt_tokens, sum(len(library.tokenizer.encode(text)) for text in texts))
+                np.testing.assert_allclose(
+                    [row.embedding for row in response.data], library.encode(texts), atol=1e-6
+                )
+                self.assertEqual(
+                    response.usage.prompt_tokens, sum(len(library.tokenizer.encode(text)) for text in texts)
+                )
             with self.assertRaisesRegex(openai.BadRequestError, "702 tokens"):
                 self.client.embeddings.create(model="chat", input="word " * 700)
-            truncated = self.client.embeddings.create(model="chat", input="word " * 700, extra_body={"truncation": True})
+            truncated = self.client.embeddings.create(
+                model="chat", input="word " * 700, extra_body={"truncation": True}
+            )
             np.testing.assert_allclose(truncated.data[0].embedding, library.encode("word " * 700), atol=1e-6)
 
 
@@ -137,13 +195,25 @@ class LlamaServer(OpenAiCase):
     def test_text_equals_that_of_the_engine(self):
         self.serve(self.convert())
         self.assert_like_engine(self.start_engine("llama-server", "-m", "smol.gguf", "-t", "1"), "any")
-        schema = {"type": "object", "properties": {"city": {"enum": ["Paris", "Rome"]}}, "required": ["city"], "additionalProperties": False}
+        schema = {
+            "type": "object",
+            "properties": {"city": {"enum": ["Paris", "Rome"]}},
+            "required": ["city"],
+            "additionalProperties": False,
+        }
         response_format = {"type": "json_schema", "json_schema": {"name": "city", "schema": schema}}
-        answer = self.client.chat.completions.create(model="chat", messages=QUESTION, response_format=response_format, logprobs=True, top_logprobs=2)
+        answer = self.client.chat.completions.create(
+            model="chat", messages=QUESTION, response_format=response_format, logprobs=True, top_logprobs=2
+        )
         self.assertIn(json.loads(answer.choices[0].message.content)["city"], ("Paris", "Rome"))
         self.assertEqual(len(answer.choices[0].logprobs.content[0].top_logprobs), 2)
         self.assertGreater(answer.usage.prompt_tokens_details.cached_tokens, 0)
-        image = [{"role": "user", "content": [{"type": "image_url", "image_url": {"url": "data:image/png;base64,AAAA"}}]}]
+        image = [
+            {
+                "role": "user",
+                "content": [{"type": "image_url", "image_url": {"url": "data:image/png;base64,AAAA"}}],
+            }
+        ]
         for fields in ({"messages": image}, {"messages": QUESTION, "tools": [{"type": "function"}]}):
             with self.assertRaises(openai.BadRequestError):
                 self.client.chat.completions.create(model="chat", **fields)
@@ -151,7 +221,9 @@ class LlamaServer(OpenAiCase):
     @needs_model(SMOL)
     def test_each_request_has_the_whole_context(self):
         def ask(index):
-            return self.client.completions.create(model="chat", prompt=f"{index}" + " word" * 200, max_tokens=8, extra_body={"ignore_eos": True})
+            return self.client.completions.create(
+                model="chat", prompt=f"{index}" + " word" * 200, max_tokens=8, extra_body={"ignore_eos": True}
+            )
 
         self.serve(self.convert(), "engine: {context_length: 256}")
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
@@ -165,14 +237,32 @@ class LlamaServer(OpenAiCase):
             self.call("troupe", "model", "push", name, f"{name}.gguf")
         self.serve(model, "adapters: [first, second]")
         for name in ("first", "chat", "second"):
-            engine = self.start_engine("llama-server", "-m", model, "-t", "1", *(("--lora", f"{name}.gguf") if name != "chat" else ()))
-            texts[name] = engine.chat.completions.create(model="any", messages=QUESTION, **GREEDY).choices[0].message.content
-            self.assertEqual(self.client.chat.completions.create(model=name, messages=QUESTION, **GREEDY).choices[0].message.content, texts[name])
+            engine = self.start_engine(
+                "llama-server",
+                "-m",
+                model,
+                "-t",
+                "1",
+                *(("--lora", f"{name}.gguf") if name != "chat" else ()),
+            )
+            texts[name] = (
+                engine.chat.completions.create(model="any", messages=QUESTION, **GREEDY)
+                .choices[0]
+                .message.content
+            )
+            self.assertEqual(
+                self.client.chat.completions.create(model=name, messages=QUESTION, **GREEDY)
+                .choices[0]
+                .message.content,
+                texts[name],
+            )
         self.assertEqual(len(set(texts.values())), 3)
 
     def long_stream(self, index, tokens):
         messages = [{"role": "user", "content": f"{index}. Tell a story."}]
-        return self.client.chat.completions.create(model="chat", messages=messages, stream=True, max_tokens=tokens, extra_body={"ignore_eos": True})
+        return self.client.chat.completions.create(
+            model="chat", messages=messages, stream=True, max_tokens=tokens, extra_body={"ignore_eos": True}
+        )
 
     @needs_model(SMOL)
     def test_rolling_update_fails_no_request(self):
@@ -192,9 +282,15 @@ class LlamaServer(OpenAiCase):
             with concurrent.futures.ThreadPoolExecutor(8) as pool:
                 clients = [pool.submit(keep_asking, index) for index in range(8)]
                 try:
-                    (self.work / "next.yaml").write_text("\n".join(("model: chat", "engine: {args: [--seed, 2]}", *settings)))
+                    (self.work / "next.yaml").write_text(
+                        "\n".join(("model: chat", "engine: {args: [--seed, 2]}", *settings))
+                    )
                     self.call("troupe", "serve", "deploy", "next.yaml")
-                    wait_until(lambda old=old: not old & set(self.engine_pids()), "the end of the old engines", self.timeout)
+                    wait_until(
+                        lambda old=old: not old & set(self.engine_pids()),
+                        "the end of the old engines",
+                        self.timeout,
+                    )
                 finally:
                     stop.set()
             self.assertEqual([set(client.result()) for client in clients], [{"length"}] * 8)

@@ -17,7 +17,13 @@ from support.waiting import wait_until
 from . import gateway, gguf_files, model_kinds, openai_test
 
 SEEDS = int(os.environ.get("TROUPE_SEEDS", "25"))
-UNKNOWN_WEIGHTS = ["head.safetensors", "adapter/adapter_model.bin", "calibration.npz", "head.pt", "steps/scaler.pkl.gz"]
+UNKNOWN_WEIGHTS = [
+    "head.safetensors",
+    "adapter/adapter_model.bin",
+    "calibration.npz",
+    "head.pt",
+    "steps/scaler.pkl.gz",
+]
 
 
 def check_unknown_files(case, directory, random):
@@ -38,10 +44,14 @@ class Rules(gateway.GatewayCase):
             wanted = np.asarray(value)
             self.assertEqual(outputs[name].shape, wanted.shape, f"{name} {message}")
             if wanted.dtype.kind in "OSU":
-                np.testing.assert_array_equal(gateway.as_text(outputs[name]), gateway.as_text(wanted), f"{name} {message}")
+                np.testing.assert_array_equal(
+                    gateway.as_text(outputs[name]), gateway.as_text(wanted), f"{name} {message}"
+                )
             else:
                 self.assertEqual(outputs[name].dtype, wanted.dtype, f"{name} {message}")
-                np.testing.assert_allclose(outputs[name], wanted, rtol=1e-4, atol=1e-4, err_msg=f"{name} {message}")
+                np.testing.assert_allclose(
+                    outputs[name], wanted, rtol=1e-4, atol=1e-4, err_msg=f"{name} {message}"
+                )
 
     def check_responses(self, directory, kind):
         self.deploy(directory, "batching: {size: 16, delay: 30ms}")
@@ -72,7 +82,11 @@ class Rules(gateway.GatewayCase):
         if kind.file:
             from safetensors.numpy import load_file, save_file
 
-            save_file({**load_file(directory / kind.file), "reward.weight": np.ones(2, "float32")}, directory / kind.file, {"format": "pt"})
+            save_file(
+                {**load_file(directory / kind.file), "reward.weight": np.ones(2, "float32")},
+                directory / kind.file,
+                {"format": "pt"},
+            )
             self.assertIn("does not use the weights reward.weight", self.deploy(directory, status=1))
 
     def create(self, name):
@@ -102,12 +116,17 @@ class Generation(openai_test.OpenAiCase):
         for seed in range(max(SEEDS // 5, 1)):
             random = np.random.default_rng(seed)
             starts = random.choice(range(10, 90, 10), random.integers(2, 5), replace=False)
-            prompts = [",".join(f" {start + step}" for step in range(random.integers(4, 9))) + "," for start in starts]
+            prompts = [
+                ",".join(f" {start + step}" for step in range(random.integers(4, 9))) + ","
+                for start in starts
+            ]
             with ThreadPoolExecutor(len(prompts)) as clients:
                 together = list(clients.map(lambda prompt: complete(self.client, prompt), prompts))
             expected = [complete(engine, prompt, model) for prompt in prompts]
             self.assertEqual(len(set(expected)), len(prompts))
-            self.assertEqual([complete(self.client, prompt) for prompt in prompts], expected, f"alone, seed {seed}")
+            self.assertEqual(
+                [complete(self.client, prompt) for prompt in prompts], expected, f"alone, seed {seed}"
+            )
             self.assertEqual(together, expected, f"together, seed {seed}")
 
     @needs_model(openai_test.SMOL)
@@ -132,7 +151,9 @@ def add_tests(index, name):
         self.check_unknown_files(*self.create(name), np.random.default_rng([SEEDS, index]))
 
     setattr(Rules, f"test_responses_of_{name}", test_responses)
-    if not name.startswith(("own_code", "classifier_", "decoder_", "text_classifier")):  # Own code reads what it likes, and the rest are alike.
+    if not name.startswith(
+        ("own_code", "classifier_", "decoder_", "text_classifier")
+    ):  # Own code reads what it likes, and the rest are alike.
         setattr(Rules, f"test_unknown_files_of_{name}", test_unknown_files)
 
 

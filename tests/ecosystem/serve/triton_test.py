@@ -26,7 +26,11 @@ def port(kind, name, data_type, dims, more=""):
 
 
 def step(model, inputs, outputs):
-    maps = [f'{kind}_map {{ key: "{key}" value: "{value}" }}' for kind, pairs in (("input", inputs), ("output", outputs)) for key, value in pairs.items()]
+    maps = [
+        f'{kind}_map {{ key: "{key}" value: "{value}" }}'
+        for kind, pairs in (("input", inputs), ("output", outputs))
+        for key, value in pairs.items()
+    ]
     return f'{{ model_name: "{model}" model_version: -1 {" ".join(maps)} }}'
 
 
@@ -38,17 +42,38 @@ class Repositories(gateway.GatewayCase):
         return file
 
     def write_python(self, path, body):
-        self.write(path, HEADER + "class TritonPythonModel:\n" + textwrap.indent(textwrap.dedent(body), "    "))
+        self.write(
+            path, HEADER + "class TritonPythonModel:\n" + textwrap.indent(textwrap.dedent(body), "    ")
+        )
 
     def write_onnx(self, path, factor, shape):
-        x, y = ([helper.make_tensor_value_info(name, onnx.TensorProto.FLOAT, shape)] for name in ("data_0", "fc6_1"))
-        graph = helper.make_graph([helper.make_node("Mul", ["data_0", "w"], ["fc6_1"])], "graph", x, y, [numpy_helper.from_array(np.float32(factor), "w")])
-        onnx.save(helper.make_model(graph, ir_version=8, opset_imports=[helper.make_opsetid("", 14)]), self.write(path, ""))
+        x, y = (
+            [helper.make_tensor_value_info(name, onnx.TensorProto.FLOAT, shape)]
+            for name in ("data_0", "fc6_1")
+        )
+        graph = helper.make_graph(
+            [helper.make_node("Mul", ["data_0", "w"], ["fc6_1"])],
+            "graph",
+            x,
+            y,
+            [numpy_helper.from_array(np.float32(factor), "w")],
+        )
+        onnx.save(
+            helper.make_model(graph, ir_version=8, opset_imports=[helper.make_opsetid("", 14)]),
+            self.write(path, ""),
+        )
 
     def ask(self, module, model, inputs, output, classes=0, **options):
-        tensors = [module.InferInput(name, list(array.shape), np_to_triton_dtype(array.dtype)).set_data_from_numpy(array) for name, array in inputs.items()]
+        tensors = [
+            module.InferInput(name, list(array.shape), np_to_triton_dtype(array.dtype)).set_data_from_numpy(
+                array
+            )
+            for name, array in inputs.items()
+        ]
         client = self.grpc if module is grpc else self.http
-        return client.infer(model, tensors, outputs=[module.InferRequestedOutput(output, class_count=classes)], **options).as_numpy(output)
+        return client.infer(
+            model, tensors, outputs=[module.InferRequestedOutput(output, class_count=classes)], **options
+        ).as_numpy(output)
 
     def assert_answers(self, model, inputs, output, expected, **options):
         for module in (http, grpc):
@@ -56,14 +81,21 @@ class Repositories(gateway.GatewayCase):
 
     def test_onnx_with_versions_labels_and_reshape(self):
         ports = port("input", "data_0", "FP32", [3], "format: FORMAT_NCHW reshape { shape: [ 1, 3, 1 ] }")
-        ports += port("output", "fc6_1", "FP32", [3], 'reshape { shape: [ 1, 3, 1 ] } label_filename: "labels.txt"')
+        ports += port(
+            "output", "fc6_1", "FP32", [3], 'reshape { shape: [ 1, 3, 1 ] } label_filename: "labels.txt"'
+        )
         policy = "version_policy: { latest: { num_versions: 2 } }"
-        self.write("densenet/config.pbtxt", f'\ufeff# A comment\r\nname: "densenet"\r\nplatform: "onnxruntime_onnx"\nmax_batch_size : 0\n{ports}{policy}')
+        self.write(
+            "densenet/config.pbtxt",
+            f'\ufeff# A comment\r\nname: "densenet"\r\nplatform: "onnxruntime_onnx"\nmax_batch_size : 0\n{ports}{policy}',
+        )
         self.write("densenet/labels.txt", "cat\r\ndog\r\nfox\r\n")
         for version in (1, 2, 10):
             self.write_onnx(f"densenet/{version}/model.onnx", version, [1, 3, 1])
         self.write_onnx("completed/1/model.onnx", -1, ["batch", 3])
-        self.assertIn("answer under their own names: completed, densenet", self.deploy(self.work / "repository"))
+        self.assertIn(
+            "answer under their own names: completed, densenet", self.deploy(self.work / "repository")
+        )
         image = {"data_0": np.float32([1, 3, 2])}
         self.assert_answers("densenet", image, "fc6_1", [10, 30, 20])
         self.assert_answers("densenet", image, "fc6_1", [2, 6, 4], model_version="2")
@@ -74,15 +106,25 @@ class Repositories(gateway.GatewayCase):
             self.assertEqual([client.is_model_ready("densenet", version) for version in "12"], [False, True])
             config = client.get_model_config("densenet", **options)
             self.assertEqual(config.get("config", config)["input"][0]["format"], "FORMAT_NCHW")
-        self.assertEqual([(one["name"], one["version"]) for one in self.http.get_model_repository_index()], [("completed", "1"), ("densenet", "2"), ("densenet", "10")])
+        self.assertEqual(
+            [(one["name"], one["version"]) for one in self.http.get_model_repository_index()],
+            [("completed", "1"), ("densenet", "2"), ("densenet", "10")],
+        )
         with self.assertRaisesRegex(InferenceServerException, r"must have the shape \[3\], got \[2\]"):
             self.ask(http, "densenet", {"data_0": np.float32([1, 2])}, "fc6_1")
 
     @slow
     def test_torchscript_with_positional_names(self):
         """Debian's PyTorch can still write and read TorchScript."""
-        ports = port("input", "b__1", "FP32", [2]) + port("input", "a__0", "FP32", [2]) + port("output", "best__1", "INT64", [1], "reshape { shape: [ ] }")
-        self.write("resnet/config.pbtxt", f'platform: "pytorch_libtorch"\nmax_batch_size: 4\n{ports}{port("output", "output__0", "FP32", [2])}')
+        ports = (
+            port("input", "b__1", "FP32", [2])
+            + port("input", "a__0", "FP32", [2])
+            + port("output", "best__1", "INT64", [1], "reshape { shape: [ ] }")
+        )
+        self.write(
+            "resnet/config.pbtxt",
+            f'platform: "pytorch_libtorch"\nmax_batch_size: 4\n{ports}{port("output", "output__0", "FP32", [2])}',
+        )
         script = "import sys, torch\nclass Net(torch.nn.Module):\n  def forward(self, x, y): return x - y, x.argmax(1)\n"
         script += "torch.jit.trace(Net(), (torch.ones(1, 2), torch.ones(1, 2))).save(sys.argv[1])"
         subprocess.run(["/usr/bin/python3", "-c", script, self.write("resnet/1/model.pt", "")], check=True)
@@ -97,7 +139,10 @@ class Repositories(gateway.GatewayCase):
         for name in "ab":
             self.write(f"{name}/name.txt", name)
             ports = port("input", "x", "FP32", [1]) + port("output", "y", "STRING", [3])
-            self.write(f"{name}/config.pbtxt", ports + f'parameters {{ key: "k" value {{ string_value: "{name}" }} }}')
+            self.write(
+                f"{name}/config.pbtxt",
+                ports + f'parameters {{ key: "k" value {{ string_value: "{name}" }} }}',
+            )
             self.write_python(
                 f"{name}/1/model.py",
                 """
@@ -115,7 +160,9 @@ class Repositories(gateway.GatewayCase):
             )
         self.deploy(self.work / "repository")
         for name in "aba":
-            self.assert_answers(name, {"x": np.zeros(1, np.float32)}, "y", [name.encode(), name.encode(), b"KIND_CPU"])
+            self.assert_answers(
+                name, {"x": np.zeros(1, np.float32)}, "y", [name.encode(), name.encode(), b"KIND_CPU"]
+            )
             self.assertEqual(self.grpc.get_model_config(name).config.parameters["k"].string_value, name)
 
     def test_python_backend_with_dynamic_batching(self):
@@ -146,30 +193,58 @@ class Repositories(gateway.GatewayCase):
                 ]
             """,
         )
-        self.assertIn("not applied: dynamic_batching.preferred_batch_size", self.deploy(self.work / "repository"))
+        self.assertIn(
+            "not applied: dynamic_batching.preferred_batch_size", self.deploy(self.work / "repository")
+        )
         self.assertEqual(json.loads(self.call("troupe", "serve", "status", "--json"))["replicas"], 2)
-        self.assert_answers("words", {"text_input": np.array([["a b"]], object)}, "text_output", [[b"a", b"b!"]])
+        self.assert_answers(
+            "words", {"text_input": np.array([["a b"]], object)}, "text_output", [[b"a", b"b!"]]
+        )
 
         with urllib.request.urlopen(self.address + "/generate", b'{"text_input": "a"}', 60) as response:
             self.assertEqual(json.load(response)["text_output"], "a!")
 
         def count_words(count):
             try:
-                return self.ask(grpc, "words", {"text_input": np.array([["w " * count]], object)}, "text_output").shape[1] - 1
+                return (
+                    self.ask(
+                        grpc, "words", {"text_input": np.array([["w " * count]], object)}, "text_output"
+                    ).shape[1]
+                    - 1
+                )
             except InferenceServerException as error:
                 return error.message()
 
         with ThreadPoolExecutor(8) as clients:
-            self.assertEqual(list(clients.map(count_words, range(24))), ["ValueError: it is empty", *range(1, 24)])
+            self.assertEqual(
+                list(clients.map(count_words, range(24))), ["ValueError: it is empty", *range(1, 24)]
+            )
         counts = self.http.get_inference_statistics("words")["model_stats"][0]
         self.assertTrue(any(batch["batch_size"] > 1 for batch in counts["batch_stats"]), counts)
 
     def write_ensemble(self, scale, factor):
         for name, size, body, source, result in (
-            ("preprocessing", 8, "np.float32([np.load(io.BytesIO(row.tobytes())) / utils.VALUE for row in x])", ("UINT8", [-1]), ("FP32", [3])),
-            ("postprocessing", 0, "np.array([f'{utils.VALUE}{x.sum():g}'], object)", ("FP32", [3]), ("STRING", [1])),
+            (
+                "preprocessing",
+                8,
+                "np.float32([np.load(io.BytesIO(row.tobytes())) / utils.VALUE for row in x])",
+                ("UINT8", [-1]),
+                ("FP32", [3]),
+            ),
+            (
+                "postprocessing",
+                0,
+                "np.array([f'{utils.VALUE}{x.sum():g}'], object)",
+                ("FP32", [3]),
+                ("STRING", [1]),
+            ),
         ):
-            self.write(f"{name}/config.pbtxt", f'backend: "python"\nmax_batch_size: {size}\n' + port("input", "in", *source) + port("output", "out", *result))
+            self.write(
+                f"{name}/config.pbtxt",
+                f'backend: "python"\nmax_batch_size: {size}\n'
+                + port("input", "in", *source)
+                + port("output", "out", *result),
+            )
             self.write(f"{name}/1/utils.py", f"VALUE = {scale if name == 'preprocessing' else 'sum '!r}")
             self.write_python(
                 f"{name}/1/model.py",
@@ -180,14 +255,29 @@ class Repositories(gateway.GatewayCase):
                     return [pb_utils.InferenceResponse([pb_utils.Tensor("out", (lambda x: {body})(x))]) for x in inputs]
                 """,
             )
-        ports = port("input", "data_0", "FP32", [3]) + port("output", "fc6_1", "FP32", [3], 'label_filename: "labels.txt"')
-        self.write("network/config.pbtxt", f'backend: "onnxruntime"\nmax_batch_size: 8\n{ports}dynamic_batching {{ }}')
+        ports = port("input", "data_0", "FP32", [3]) + port(
+            "output", "fc6_1", "FP32", [3], 'label_filename: "labels.txt"'
+        )
+        self.write(
+            "network/config.pbtxt",
+            f'backend: "onnxruntime"\nmax_batch_size: 8\n{ports}dynamic_batching {{ }}',
+        )
         self.write("network/labels.txt", "a\nb\nc")
         self.write_onnx("network/1/model.onnx", factor, ["batch", 3])
-        steps = [step("postprocessing", {"in": "logits"}, {"out": "text"}), step("preprocessing", {"in": "image"}, {"out": "pixels"})]
+        steps = [
+            step("postprocessing", {"in": "logits"}, {"out": "text"}),
+            step("preprocessing", {"in": "image"}, {"out": "pixels"}),
+        ]
         steps.append(step("network", {"data_0": "pixels"}, {"fc6_1": "logits"}))
-        ports = port("input", "image", "UINT8", [-1]) + port("output", "text", "STRING", [1]) + port("output", "logits", "FP32", [3])
-        self.write("ensemble_model/config.pbtxt", f'platform: "ensemble"\nmax_batch_size: 8\n{ports}ensemble_scheduling {{ step [ {", ".join(steps)} ] }}')
+        ports = (
+            port("input", "image", "UINT8", [-1])
+            + port("output", "text", "STRING", [1])
+            + port("output", "logits", "FP32", [3])
+        )
+        self.write(
+            "ensemble_model/config.pbtxt",
+            f'platform: "ensemble"\nmax_batch_size: 8\n{ports}ensemble_scheduling {{ step [ {", ".join(steps)} ] }}',
+        )
         (self.work / "repository" / "ensemble_model" / "1").mkdir(exist_ok=True)
 
     def test_an_ensemble_is_updated_and_rolled_back_as_one(self):
@@ -207,11 +297,17 @@ class Repositories(gateway.GatewayCase):
         self.assert_answers("network", {"data_0": np.ones((1, 3), "float32")}, "fc6_1", [[5] * 3])
         self.call("troupe", "serve", "rollback", "m")
         self.assert_answers("ensemble_model", image, "text", [[b"sum 21"]])
-        self.assertIn("push the whole repository", self.deploy(self.work / "repository" / "ensemble_model", status=1))
+        self.assertIn(
+            "push the whole repository", self.deploy(self.work / "repository" / "ensemble_model", status=1)
+        )
 
     def test_a_pipeline_that_calls_other_models(self):
         self.write_onnx("text_encoder/1/model.onnx", 2, ["batch", 3])
-        ports = port("input", "prompt", "FP32", [3]) + port("input", "steps", "INT32", [1], "optional: true") + port("output", "image", "FP32", [3])
+        ports = (
+            port("input", "prompt", "FP32", [3])
+            + port("input", "steps", "INT32", [1], "optional: true")
+            + port("output", "image", "FP32", [3])
+        )
         self.write("pipeline/config.pbtxt", f'backend: "python"\nmax_batch_size: 8\n{ports}')
         self.write_python(
             "pipeline/1/model.py",
@@ -234,25 +330,41 @@ class Repositories(gateway.GatewayCase):
         self.deploy(self.work / "repository")
         prompt = {"prompt": np.float32([[1, 2, 3]])}
         self.assert_answers("pipeline", prompt, "image", [[2, 4, 6]])
-        self.assert_answers("pipeline", {**prompt, "steps": np.int32([[3]])}, "image", [[9, 17, 25]], parameters={"offset": 1})
+        self.assert_answers(
+            "pipeline", {**prompt, "steps": np.int32([[3]])}, "image", [[9, 17, 25]], parameters={"offset": 1}
+        )
         self.write("pipeline/config.pbtxt", f'backend: "python"\n{ports}sequence_batching {{ }}')
-        self.assertIn("sequence_batching is not supported, but the previous version serves it", self.deploy(self.work / "repository", status=1))
+        self.assertIn(
+            "sequence_batching is not supported, but the previous version serves it",
+            self.deploy(self.work / "repository", status=1),
+        )
 
     def test_an_unsupported_model_does_not_stop_the_others(self):
         self.write_onnx("network/1/model.onnx", 2, ["batch", 3])
         self.write("forest/config.pbtxt", 'backend: "fil"')
         self.write("forest/1/xgboost.json", "{}")
-        self.write("both/config.pbtxt", f'platform: "ensemble" ensemble_scheduling {{ step [ {step("forest", {}, {})} ] }}')
-        self.assertIn("the model both is not served: its step forest is not served", self.deploy(self.work / "repository"))
+        self.write(
+            "both/config.pbtxt",
+            f'platform: "ensemble" ensemble_scheduling {{ step [ {step("forest", {}, {})} ] }}',
+        )
+        self.assertIn(
+            "the model both is not served: its step forest is not served",
+            self.deploy(self.work / "repository"),
+        )
         self.assert_answers("network", {"data_0": np.ones((1, 3), "float32")}, "fc6_1", [[2] * 3])
         with self.assertRaisesRegex(InferenceServerException, 'the backend must be .* got "fil"'):
             self.ask(grpc, "forest", {"data_0": np.ones((1, 3), "float32")}, "fc6_1")
-        self.assertEqual({one["name"]: one["state"] for one in self.http.get_model_repository_index()}, {"network": "READY", "forest": "UNAVAILABLE", "both": "UNAVAILABLE"})
+        self.assertEqual(
+            {one["name"]: one["state"] for one in self.http.get_model_repository_index()},
+            {"network": "READY", "forest": "UNAVAILABLE", "both": "UNAVAILABLE"},
+        )
 
     def test_a_decoupled_model_streams_over_grpc_and_through_an_ensemble(self):
         """The first request ends only after the second one has begun, so the requests of one stream overlap."""
         ports = port("input", "in", "FP32", [1]) + port("output", "out", "FP32", [1, 3])
-        self.write("repeat/config.pbtxt", f'backend: "python"\n{ports}model_transaction_policy {{ decoupled: true }}')
+        self.write(
+            "repeat/config.pbtxt", f'backend: "python"\n{ports}model_transaction_policy {{ decoupled: true }}'
+        )
         self.write_python(
             "repeat/1/model.py",
             """
@@ -273,16 +385,31 @@ class Repositories(gateway.GatewayCase):
             """,
         )
         self.write_onnx("network/1/model.onnx", 2, ["batch", 3])
-        steps = step("repeat", {"in": "in"}, {"out": "row"}), step("network", {"data_0": "row"}, {"fc6_1": "out"})
-        self.write("doubled/config.pbtxt", f'platform: "ensemble"\n{ports}ensemble_scheduling {{ step [ {", ".join(steps)} ] }}')
+        steps = (
+            step("repeat", {"in": "in"}, {"out": "row"}),
+            step("network", {"data_0": "row"}, {"fc6_1": "out"}),
+        )
+        self.write(
+            "doubled/config.pbtxt",
+            f'platform: "ensemble"\n{ports}ensemble_scheduling {{ step [ {", ".join(steps)} ] }}',
+        )
         self.deploy(self.work / "repository")
         results, seen = queue.Queue(), {"repeat": [], "doubled": []}
         self.grpc.start_stream(lambda result, error: results.put(error or result))
         for model, count in (("repeat", 3000), ("doubled", 3)):
-            self.grpc.async_stream_infer(model, [grpc.InferInput("in", [1], "FP32").set_data_from_numpy(np.float32([count]))], request_id=model, enable_empty_final_response=True)
+            self.grpc.async_stream_infer(
+                model,
+                [grpc.InferInput("in", [1], "FP32").set_data_from_numpy(np.float32([count]))],
+                request_id=model,
+                enable_empty_final_response=True,
+            )
         while any(values[-1:] != ["end"] for values in seen.values()):
             response = (result := results.get(timeout=TIMEOUT_SECONDS)).get_response()
-            seen[response.id].append("end" if response.parameters["triton_final_response"].bool_param else result.as_numpy("out")[0, 0])
+            seen[response.id].append(
+                "end"
+                if response.parameters["triton_final_response"].bool_param
+                else result.as_numpy("out")[0, 0]
+            )
         self.grpc.stop_stream()
         self.assertEqual(seen, {"repeat": [*range(3000), "end"], "doubled": [0, 2, 4, "end"]})
         with self.assertRaisesRegex(InferenceServerException, "this model is decoupled"):

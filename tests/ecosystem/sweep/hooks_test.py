@@ -33,7 +33,9 @@ class Start(TrialCase):
     def test_secondary_node(self):
         script = "import wandb; assert wandb.init().config.x == 2; wandb.log({'loss': 1})"
         (self.directory / "tmp").mkdir()
-        trial = self.trial(script, {"x": 2}, TROUPE_RESULTS_PATH=os.devnull, TMPDIR=str(self.directory / "tmp"))
+        trial = self.trial(
+            script, {"x": 2}, TROUPE_RESULTS_PATH=os.devnull, TMPDIR=str(self.directory / "tmp")
+        )
         self.assertEqual(files_in(trial.files) + files_in(self.work), [])
         self.assertEqual(list((self.directory / "tmp").glob("troupe-*")), [])
 
@@ -54,7 +56,9 @@ class EventFiles(TrialCase):
                 time.sleep(0.05)
         """
         trial = self.start_trial(script)
-        wait_until(lambda: (self.work / "written").exists() or trial.poll() is not None, "the events", self.timeout)
+        wait_until(
+            lambda: (self.work / "written").exists() or trial.poll() is not None, "the events", self.timeout
+        )
         (path,) = [pathlib.Path(line["_tensorboard"]) for line in trial.lines()]
         self.assertEqual(path.parent, self.work / "logs")
         wait_until(lambda: b"second" in path.read_bytes(), "the flush", self.timeout)

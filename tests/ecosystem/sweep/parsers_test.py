@@ -9,7 +9,7 @@ from support.packages import install
 from .sweep_case import SweepCase, grid
 from .trials import files_in
 
-STRINGS = ["007", "1e3", "True", "null", "None", "a b", "a,b", "x=y", "[1]", "it's \"so\"\\", "", "é"]
+STRINGS = ["007", "1e3", "True", "null", "None", "a b", "a,b", "x=y", "[1]", 'it\'s "so"\\', "", "é"]
 OTHERS = [None, True, False, 3, 1e-05, -1.0, [1, 2], [], ["1", None, True, [0.5]], {"a": None, "b c": ["d"]}]
 TRAINER = """
     import glob, os, sys, time, torch, transformers
@@ -46,7 +46,9 @@ class Parsers(SweepCase):
         start = f"import json\nnames = {list(parameters)}\nvalues = {values!r}\n"
         start += "def done(got):\n    json.dump([got[name] for name in names], open('got', 'w'))\n    print('loss: 1')\n"
         space = {name: {"value": value} for name, value in parameters.items()}
-        definition = grid("train.py", "loss", space, command=["${interpreter}", "${program}", f"${{{macro}}}"])
+        definition = grid(
+            "train.py", "loss", space, command=["${interpreter}", "${program}", f"${{{macro}}}"]
+        )
         self.run_script(start + textwrap.dedent(script), definition, **variables)
         self.assertEqual((self.work / "got").read_text(), json.dumps(values))
 
@@ -58,7 +60,11 @@ class Parsers(SweepCase):
         self.check(script, STRINGS + OTHERS, "args_append_hydra")
 
     def test_omegaconf(self):
-        self.check("from omegaconf import OmegaConf; done(OmegaConf.to_container(OmegaConf.from_cli()))", STRINGS + OTHERS, "args_no_hyphens")
+        self.check(
+            "from omegaconf import OmegaConf; done(OmegaConf.to_container(OmegaConf.from_cli()))",
+            STRINGS + OTHERS,
+            "args_no_hyphens",
+        )
 
     def test_fire(self):
         packages = install("fire-0.7.1", ["--no-deps", "fire==0.7.1", "termcolor==3.1.0"])
@@ -73,7 +79,11 @@ class Parsers(SweepCase):
                 parser.add_argument("--" + name, type=Optional[int] if value is None else type(value), default=1 if value is None else None)
             done(parser.parse_args())
         """
-        self.check(script, STRINGS + OTHERS, PYTHONPATH=install("jsonargparse-4.40.0", ["--no-deps", "jsonargparse==4.40.0"]))
+        self.check(
+            script,
+            STRINGS + OTHERS,
+            PYTHONPATH=install("jsonargparse-4.40.0", ["--no-deps", "jsonargparse==4.40.0"]),
+        )
 
     def test_absl(self):
         script = """
@@ -90,11 +100,15 @@ class Parsers(SweepCase):
 
     @slow
     def test_concurrent_trainers_with_one_output_dir(self):
-        definition = grid("train.py", "difference", {"rate": [0.1, 0.001]}, troupe={"cpus": 0.5, "concurrency": 2})
+        definition = grid(
+            "train.py", "difference", {"rate": [0.1, 0.001]}, troupe={"cpus": 0.5, "concurrency": 2}
+        )
         output, trials = self.run_script(TRAINER, definition)
         self.assertNotIn("warning", output)
         self.assertEqual([trial["value"] for trial in trials], [0, 0])
         first, second = (self.out / f"trials/000{number}/files/results" for number in (1, 2))
         self.assertEqual([len(list(results.glob("checkpoint-*"))) for results in (first, second)], [1, 1])
         self.assertLessEqual({"config.json", "model.safetensors"}, set(files_in(first)))
-        self.assertNotEqual((first / "model.safetensors").read_bytes(), (second / "model.safetensors").read_bytes())
+        self.assertNotEqual(
+            (first / "model.safetensors").read_bytes(), (second / "model.safetensors").read_bytes()
+        )

@@ -48,12 +48,16 @@ class StandIn(TrialCase):
     def compare(self, script, parameters=None, with_other_packages=False, **variables):
         """Returns the trial of the real package."""
         real = self.start_trial(script, parameters, **variables)
-        stand_in = self.start_trial(script, parameters, self.python_without_wandb(with_other_packages), **variables)
+        stand_in = self.start_trial(
+            script, parameters, self.python_without_wandb(with_other_packages), **variables
+        )
         self.finish(real)
         self.finish(stand_in)
         self.assert_same_json(seen_by(stand_in), seen_by(real))
         # The IDs of runs are random.
-        self.assert_same_json(*([{**line, "_run": "_run" in line} for line in one.lines()] for one in (stand_in, real)))
+        self.assert_same_json(
+            *([{**line, "_run": "_run" in line} for line in one.lines()] for one in (stand_in, real))
+        )
         self.assertEqual(files_in(stand_in.files), files_in(real.files))
         return real
 
@@ -62,20 +66,37 @@ class StandIn(TrialCase):
         trial = self.compare(HERE / "wandb_scripts/configuration.py", PARAMETERS)
         seen = seen_by(trial)
         merged = {**PARAMETERS, "optimizer": {**PARAMETERS["optimizer"], "momentum": 0.9}}
-        for moment, expected in [("initial", merged), ("changed", merged), ("fold 0", PARAMETERS), ("fold 1", PARAMETERS)]:
+        for moment, expected in [
+            ("initial", merged),
+            ("changed", merged),
+            ("fold 0", PARAMETERS),
+            ("fold 1", PARAMETERS),
+        ]:
             self.assert_same_json({name: seen[moment][name] for name in PARAMETERS}, expected)
         self.assertEqual((seen["initial"]["epochs"], seen["initial"]["batch"]), (3, 64))
         self.assertEqual(trial.notices(), [])
 
     def test_logging_and_attributes(self):
         (self.work / "wandb").mkdir()  # The logs of earlier runs are not the package.
-        trial = self.compare(HERE / "wandb_scripts/logging_calls.py", TROUPE_TRIAL="7", PYTHONPATH=f"{self.hooks}:{self.work}")
+        trial = self.compare(
+            HERE / "wandb_scripts/logging_calls.py", TROUPE_TRIAL="7", PYTHONPATH=f"{self.hooks}:{self.work}"
+        )
         expected = [
             {"_logger": "wandb"},
             {"loss": 0.5, "epoch": 1.0, "_source": "wandb.log() at logging_calls.py:15"},
-            {"validation.loss": 0.25, "validation.top.5": 1.0, "_source": "wandb.log() at logging_calls.py:16"},
+            {
+                "validation.loss": 0.25,
+                "validation.top.5": 1.0,
+                "_source": "wandb.log() at logging_calls.py:16",
+            },
             {"loss": 0.75, "_step": 500, "_source": "wandb.log() at logging_calls.py:17"},
-            {"loss": "nan", "up": "inf", "down": "-inf", "_step": 501, "_source": "wandb.log() at logging_calls.py:19"},
+            {
+                "loss": "nan",
+                "up": "inf",
+                "down": "-inf",
+                "_step": 501,
+                "_source": "wandb.log() at logging_calls.py:19",
+            },
             {"best": 0.125, "_source": "wandb.summary at logging_calls.py:21"},
             {"test.accuracy": 0.5, "_source": "wandb.summary at logging_calls.py:22"},
             {"test.f1": 0.25, "_source": "wandb.summary at logging_calls.py:23"},
@@ -111,7 +132,9 @@ class StandIn(TrialCase):
             print("seen", json.dumps(dict(wandb.config)))
         """
         trial = self.compare(script, with_other_packages=True)
-        self.assertEqual(trial.lines()[1], {"loss": 0.25, "one": 2, "int": 3, "_source": "wandb.log() at train.py:4"})
+        self.assertEqual(
+            trial.lines()[1], {"loss": 0.25, "one": 2, "int": 3, "_source": "wandb.log() at train.py:4"}
+        )
 
     @slow
     def test_folds_that_clear_the_environment(self):
@@ -189,7 +212,9 @@ class OwnWandb(TrialCase):
         quiet = {"TROUPE_WANDB": "own", "WANDB__DISABLE_STATS": "true", "WANDB__DISABLE_META": "true"}
         for mode in ("disabled", "offline"):
             with self.subTest(mode):
-                trial = self.trial(self.SCRIPT, {"x": 2, "nested": {"set": 1}}, sys.executable, WANDB_MODE=mode, **quiet)
+                trial = self.trial(
+                    self.SCRIPT, {"x": 2, "nested": {"set": 1}}, sys.executable, WANDB_MODE=mode, **quiet
+                )
                 expected = [
                     {"_logger": "wandb"},
                     {"loss": 3, "disabled": mode == "disabled", "_source": "wandb.log() at train.py:4"},

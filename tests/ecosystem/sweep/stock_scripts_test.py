@@ -44,11 +44,15 @@ class PlainWandb(SweepCase):
 
 
 class Lightning(ModelCase):
-    LOAD = "from lightning_train import Regression\nstate = Regression.load_from_checkpoint(path).state_dict()"
+    LOAD = (
+        "from lightning_train import Regression\nstate = Regression.load_from_checkpoint(path).state_dict()"
+    )
 
     def check_wandb_logger(self, **variables):
         parameters = {"lr": [0.05, 0.04, 1e-7], "logger": ["wandb"]}
-        trials = self.sweep(grid("lightning_train.py", "val_loss", parameters, early_terminate=HYPERBAND), **variables)
+        trials = self.sweep(
+            grid("lightning_train.py", "val_loss", parameters, early_terminate=HYPERBAND), **variables
+        )
         self.assert_last_is_stopped(trials, "val_loss")
         best = self.best(trials)
         (checkpoint,) = files_in(best["files"])
@@ -63,7 +67,9 @@ class Lightning(ModelCase):
 
     @slow
     def test_tensorboard_logger(self):
-        trials = self.sweep(grid("lightning_train.py", "val_loss", {"lr": [0.05, 0.04], "logger": ["tensorboard"]}))
+        trials = self.sweep(
+            grid("lightning_train.py", "val_loss", {"lr": [0.05, 0.04], "logger": ["tensorboard"]})
+        )
         self.assert_metric(trials, "val_loss", [COMPLETE] * 2, tolerance=1e-6)  # Events hold 32-bit numbers.
 
     @slow
@@ -73,7 +79,9 @@ class Lightning(ModelCase):
 
     @slow
     def test_metric_only_in_the_tqdm_bar(self):
-        trials = self.sweep(grid("lightning_train.py", "val_loss", {"lr": [0.05, 0.04], "logger": ["none"], "bar": ["tqdm"]}))
+        trials = self.sweep(
+            grid("lightning_train.py", "val_loss", {"lr": [0.05, 0.04], "logger": ["none"], "bar": ["tqdm"]})
+        )
         self.assert_metric(trials, "val_loss", [COMPLETE] * 2, tolerance=5e-3)  # The bar shows three digits.
 
 
@@ -86,7 +94,9 @@ class Trainer(ModelCase):
 
     def check_report_to_wandb(self, **variables):
         parameters = {"learning_rate": [0.02, 0.01, 1e-7], "report_to": ["wandb"]}
-        trials = self.sweep(grid("trainer_train.py", "eval/loss", parameters, early_terminate=HYPERBAND), **variables)
+        trials = self.sweep(
+            grid("trainer_train.py", "eval/loss", parameters, early_terminate=HYPERBAND), **variables
+        )
         self.assert_last_is_stopped(trials, "eval/loss")
         best = self.best(trials)
         self.assert_weights(best, self.LOAD, best["files"] / "model")
@@ -100,7 +110,9 @@ class Trainer(ModelCase):
 
     @slow
     def test_printed_dictionaries(self):
-        trials = self.sweep(grid("trainer_train.py", "eval_loss", {"learning_rate": [0.02, 0.01], "report_to": ["none"]}))
+        trials = self.sweep(
+            grid("trainer_train.py", "eval_loss", {"learning_rate": [0.02, 0.01], "report_to": ["none"]})
+        )
         self.assert_metric(trials, "eval_loss", [COMPLETE] * 2, tolerance=5e-4)  # It prints four digits.
 
     @needs_model("sentence-transformers/all-MiniLM-L6-v2")
@@ -119,7 +131,9 @@ class Trainer(ModelCase):
 
 class Hydra(SweepCase):
     def check(self, macro, parameters):
-        trials = self.sweep(grid("hydra_train.py", "loss", parameters, command=["${interpreter}", "${program}", macro]))
+        trials = self.sweep(
+            grid("hydra_train.py", "loss", parameters, command=["${interpreter}", "${program}", macro])
+        )
         self.assert_metric(trials, "loss", [COMPLETE] * 2)
 
     def test_args_no_hyphens(self):
@@ -129,20 +143,35 @@ class Hydra(SweepCase):
     def test_each_trial_has_its_own_directory(self):
         self.check("${args_no_hyphens}", {"optimizer.lr": [0.1, 0.2]})
         for number, rate in enumerate((0.1, 0.2), 1):
-            self.assertIn(f"optimizer.lr={rate}", (self.out / f"trials/000{number}/hydra/.hydra/overrides.yaml").read_text())
+            self.assertIn(
+                f"optimizer.lr={rate}",
+                (self.out / f"trials/000{number}/hydra/.hydra/overrides.yaml").read_text(),
+            )
         self.assertFalse((self.work / "outputs").exists())
 
     def test_the_return_value_is_the_metric(self):
         for metric in ("error", "return_value"):
-            trials = self.sweep(grid("hydra_train.py", metric, {"optimizer.lr": [0.1, 0.2]}, command=["${interpreter}", "${program}", "${args_no_hyphens}"]))
-            self.assertEqual([trial["value"] for trial in trials], [trial["record"][-1]["value"] for trial in trials])
+            trials = self.sweep(
+                grid(
+                    "hydra_train.py",
+                    metric,
+                    {"optimizer.lr": [0.1, 0.2]},
+                    command=["${interpreter}", "${program}", "${args_no_hyphens}"],
+                )
+            )
+            self.assertEqual(
+                [trial["value"] for trial in trials], [trial["record"][-1]["value"] for trial in trials]
+            )
             self.assertIn(f"reading {metric} from the return value", self.output)
 
     def test_args_append_hydra(self):
         self.check("${args_append_hydra}", {"decay": [0.0, 0.5], "model.depth": [2]})
 
     def test_args_override_hydra(self):
-        self.check("${args_override_hydra}", {"decay": [0.0, 0.5], "optimizer": {"parameters": {"name": {"value": "sgd"}}}})
+        self.check(
+            "${args_override_hydra}",
+            {"decay": [0.0, 0.5], "optimizer": {"parameters": {"name": {"value": "sgd"}}}},
+        )
 
 
 @slow
@@ -151,7 +180,9 @@ class Launchers(ModelCase):
 
     def check(self, program, launcher, world_size, troupe=None, **variables):
         command = [*launcher.split(), "${program}", "${args}"]
-        trials = self.sweep(grid(program, "loss", {"lr": [0.1, 0.05]}, command=command, troupe=troupe or {}), **variables)
+        trials = self.sweep(
+            grid(program, "loss", {"lr": [0.1, 0.05]}, command=command, troupe=troupe or {}), **variables
+        )
         self.assert_metric(trials, "loss", [COMPLETE] * 2)
         for trial in trials:
             self.assertEqual(trial["record"][0]["world_size"], world_size)
@@ -169,7 +200,9 @@ class Launchers(ModelCase):
 
     def test_torchrun_on_two_nodes(self):
         self.start_two_nodes()
-        self.check("ddp_train.py", "torchrun --nproc_per_node 1", 2, {"nodes": 2, "cpus": 1, "concurrency": 1})
+        self.check(
+            "ddp_train.py", "torchrun --nproc_per_node 1", 2, {"nodes": 2, "cpus": 1, "concurrency": 1}
+        )
 
     def test_accelerate_side_by_side(self):
         launcher = "accelerate launch --multi_gpu --num_processes 2"  # The script selects the CPU.

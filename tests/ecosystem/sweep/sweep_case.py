@@ -13,7 +13,10 @@ from .trials import HERE, WandbCase
 
 def grid(program, metric, parameters, **more):
     """Returns a sweep file. A list gives the values of a parameter, and a dictionary is taken as it is."""
-    space = {name: {"values": values} if isinstance(values, list) else values for name, values in parameters.items()}
+    space = {
+        name: {"values": values} if isinstance(values, list) else values
+        for name, values in parameters.items()
+    }
     return {"program": program, "method": "grid", "metric": {"name": metric}, "parameters": space, **more}
 
 
@@ -39,15 +42,21 @@ class SweepCase(WandbCase):
         for path in self.work.glob("record-*.jsonl"):
             path.unlink()
         # Two trials run at a time on any machine.
-        self.write_sweep({**definition, "troupe": {"cpus": 0.5, "concurrency": 2, **definition.get("troupe", {})}})
+        self.write_sweep(
+            {**definition, "troupe": {"cpus": 0.5, "concurrency": 2, **definition.get("troupe", {})}}
+        )
         self.output = self.call("troupe", "sweep", "run", "sweep.yaml", "--out", "out", **variables)
         trials = read_lines(self.out / "trials.jsonl")
         records = [read_lines(path) for path in self.work.glob("record-*.jsonl")]
         for trial in trials:
             directory = self.out / "trials" / f"{trial['trial']:04}"
-            self.assertIn(trial["state"], ("complete", "stopped"), f"{trial}\n{(directory / 'log').read_text()[-4000:]}")
+            self.assertIn(
+                trial["state"], ("complete", "stopped"), f"{trial}\n{(directory / 'log').read_text()[-4000:]}"
+            )
             matches = [record for record in records if self.has_parameters(record, trial)]
-            self.assertEqual(len(matches), 1, f"{trial['parameters']} among {[record[0] for record in records]}")
+            self.assertEqual(
+                len(matches), 1, f"{trial['parameters']} among {[record[0] for record in records]}"
+            )
             trial["record"] = matches[0]
             trial["files"] = directory / "files"
         self.assertEqual(len(trials), len(records))
@@ -65,7 +74,7 @@ class SweepCase(WandbCase):
         self.assertEqual([trial["state"] for trial in trials], states)
         for trial in trials:
             values = [line["value"] for line in trial["record"] if "value" in line]
-            message = f"{({name: trial[name] for name in ('trial', 'state', 'step', 'best', 'metrics')})}, {values[:20]}"
+            message = f"{ ({name: trial[name] for name in ('trial', 'state', 'step', 'best', 'metrics')}) }, {values[:20]}"
             if trial["state"] == "stopped":
                 values = values[: trial["step"]]
             self.assertEqual(trial["step"], len(values), message)

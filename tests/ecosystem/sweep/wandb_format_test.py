@@ -39,25 +39,50 @@ DISTRIBUTION_VALUES = {
     "value": "text",
     "values": [1, 2],
 }
-BASE = {"program": "print_arguments.py", "method": "random", "metric": {"name": "loss"}, "parameters": {"x": {"min": 0, "max": 9}}}
+BASE = {
+    "program": "print_arguments.py",
+    "method": "random",
+    "metric": {"name": "loss"},
+    "parameters": {"x": {"min": 0, "max": 9}},
+}
 # Changes to BASE. None removes a key.
 VARIANTS = [
-    {"apiVersion": "v1", "kind": "sweep", "name": "name", "description": "text", "entity": "team", "project": "project"},
-    {"job": "team/project/job:latest", "image_uri": "image:latest", "run_cap": 3, "command": ["${env}", "${program}"]},
+    {
+        "apiVersion": "v1",
+        "kind": "sweep",
+        "name": "name",
+        "description": "text",
+        "entity": "team",
+        "project": "project",
+    },
+    {
+        "job": "team/project/job:latest",
+        "image_uri": "image:latest",
+        "run_cap": 3,
+        "command": ["${env}", "${program}"],
+    },
     {"method": "grid", "controller": {"type": "local"}},
     {"method": "bayes", "controller": {"type": "cloud"}},
     {"metric": {"name": "loss", "goal": "minimize", "target": 0.5, "impute_while_running": "false"}},
-    *({"metric": {"name": "loss", "impute": word, "impute_while_running": word}} for word in ("latest", "best", "worst")),
+    *(
+        {"metric": {"name": "loss", "impute": word, "impute_while_running": word}}
+        for word in ("latest", "best", "worst")
+    ),
     {"metric": None, "metrics": [{"name": "loss"}, {"name": "accuracy", "goal": "maximize"}]},
     {"early_terminate": {"type": "hyperband", "min_iter": 3, "eta": 1.5, "strict": False}},
     {"early_terminate": {"type": "hyperband", "max_iter": 27, "s": 2}},
     *({"method": "custom", "scheduler": {"engine": engine}} for engine in ("optuna", "ax", "wandb")),
 ]
-OWN_SCHEDULER = {"method": "custom", "scheduler": {"engine": "optuna", "source": "a.py", "optimizer": "f", "search_space": "g"}}
+OWN_SCHEDULER = {
+    "method": "custom",
+    "scheduler": {"engine": "optuna", "source": "a.py", "optimizer": "f", "search_space": "g"},
+}
 
 
 def read_schema():
-    return json.loads(importlib.metadata.distribution("sweeps").locate_file("sweeps/config/schema.json").read_text())
+    return json.loads(
+        importlib.metadata.distribution("sweeps").locate_file("sweeps/config/schema.json").read_text()
+    )
 
 
 def example_value(key, rule):
@@ -75,7 +100,9 @@ class Macros(SweepCase):
         return trial["record"][0]["arguments"]
 
     def test_arguments(self):
-        expected = create_sweep_command_args({"args": {name: {"value": value} for name, value in SCALARS.items()}})
+        expected = create_sweep_command_args(
+            {"args": {name: {"value": value} for name, value in SCALARS.items()}}
+        )
         del expected["args_dict"]  # It is not a list of arguments.
         words = [word for macro in expected for word in ("|", "${" + macro + "}")]
         groups = "\0".join(self.arguments(words)).split("|\0")[1:]
@@ -90,7 +117,9 @@ class Macros(SweepCase):
     def test_environment_variables(self):
         """A variable that is not set is an error in Troupe, whereas W&B substitutes its name."""
         arguments = ["${envvar:HOME}", "--data=${envvar:HOME}/a:${envvar:HOME}/b", 7]
-        self.assertEqual(self.arguments(arguments), [str(word) for word in create_sweep_command(list(arguments))])
+        self.assertEqual(
+            self.arguments(arguments), [str(word) for word in create_sweep_command(list(arguments))]
+        )
 
 
 class Schema(SweepCase):

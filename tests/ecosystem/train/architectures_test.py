@@ -15,8 +15,17 @@ from .language_models import ARCHITECTURES, SIZES, load, make_tokenizer
 SEED = os.environ.get("TROUPE_TEST_SEED", "1")
 STEPS = 5
 # Each one doubles the ranks.
-DIMENSIONS = ["zero: 1", "zero: 3", "tensor: 2", "tensor: 2", "pipeline: 2", "pipeline: 2, stages_per_rank: 2, layers_per_stage: [1, 0, 0, 1]",
-              "context: 2", "context: 2, attention: ring", "context: flexible"]
+DIMENSIONS = [
+    "zero: 1",
+    "zero: 3",
+    "tensor: 2",
+    "tensor: 2",
+    "pipeline: 2",
+    "pipeline: 2, stages_per_rank: 2, layers_per_stage: [1, 0, 0, 1]",
+    "context: 2",
+    "context: 2, attention: ring",
+    "context: flexible",
+]
 
 
 def choose_layout(generator, has_experts):
@@ -26,7 +35,10 @@ def choose_layout(generator, has_experts):
             break
     if has_experts and not all(one.startswith(("tensor", "pipeline")) for one in chosen):
         chosen.append("expert: 2")
-    return f"parallel={{ranks: 4, {', '.join(chosen)}}}", f"activation_checkpointing={generator.random() < 0.3}"
+    return (
+        f"parallel={{ranks: 4, {', '.join(chosen)}}}",
+        f"activation_checkpointing={generator.random() < 0.3}",
+    )
 
 
 class Architectures(FineTuningCase):
@@ -34,8 +46,15 @@ class Architectures(FineTuningCase):
         """Returns peft's model, whose adapter is not zero."""
         model = load(base)
         layers = {name.rsplit(".")[-1] for name, _ in model.named_modules() if name.endswith("_proj")}
-        tokens = {"embed_tokens": trained_tokens} | ({} if model.config.tie_word_embeddings else {"lm_head": trained_tokens})
-        config = peft.LoraConfig(r=4, lora_alpha=12, target_modules=rf".*({'|'.join(layers)})", trainable_token_indices=tokens if trained_tokens else None)
+        tokens = {"embed_tokens": trained_tokens} | (
+            {} if model.config.tie_word_embeddings else {"lm_head": trained_tokens}
+        )
+        config = peft.LoraConfig(
+            r=4,
+            lora_alpha=12,
+            target_modules=rf".*({'|'.join(layers)})",
+            trainable_token_indices=tokens if trained_tokens else None,
+        )
         model = peft.get_peft_model(model, config)
         for name, parameter in model.named_parameters():
             if "lora_B" in name or "tokens_delta" in name:
@@ -48,8 +67,18 @@ class Architectures(FineTuningCase):
         base = self.save_model(name)
         layout = choose_layout(generator, "num_experts_per_tok" in ARCHITECTURES[name][1])
         print(name, "LoRA" if uses_lora else "all weights", *layout)
-        model = self.save_adapter(base, generator.choice([[], [2, 1], [200, 2, 70]])) if uses_lora else load(base)
-        output = self.train(f"model={base}", f"steps={STEPS}", "optimizer.epsilon=1e-5", "samples=1", "--overwrite", *layout, *(["lora.adapter=initial"] if uses_lora else []))
+        model = (
+            self.save_adapter(base, generator.choice([[], [2, 1], [200, 2, 70]])) if uses_lora else load(base)
+        )
+        output = self.train(
+            f"model={base}",
+            f"steps={STEPS}",
+            "optimizer.epsilon=1e-5",
+            "samples=1",
+            "--overwrite",
+            *layout,
+            *(["lora.adapter=initial"] if uses_lora else []),
+        )
         tokenizer = transformers.AutoTokenizer.from_pretrained(base)
         expected = reference_losses(model, encode(tokenizer, self.chats), 3e-3, STEPS, epsilon=1e-5)
         torch.testing.assert_close(self.losses(), expected, rtol=0, atol=1e-4)
@@ -73,11 +102,26 @@ class Architectures(FineTuningCase):
 
     @slow
     def test_the_language_model_of_a_gemma_3_that_reads_images(self):
-        vision = {"hidden_size": 16, "intermediate_size": 16, "num_hidden_layers": 1, "num_attention_heads": 2, "image_size": 28, "patch_size": 14}
-        config = transformers.Gemma3Config(text_config=SIZES | ARCHITECTURES["gemma3"][1], vision_config=vision, mm_tokens_per_image=4)
+        vision = {
+            "hidden_size": 16,
+            "intermediate_size": 16,
+            "num_hidden_layers": 1,
+            "num_attention_heads": 2,
+            "image_size": 28,
+            "patch_size": 14,
+        }
+        config = transformers.Gemma3Config(
+            text_config=SIZES | ARCHITECTURES["gemma3"][1], vision_config=vision, mm_tokens_per_image=4
+        )
         transformers.Gemma3ForConditionalGeneration(config).save_pretrained(self.work / "gemma")
         make_tokenizer().save_pretrained(self.work / "gemma")
-        self.assertIn("only the language model is trained", self.train("model=gemma", "lora={train_tokens: auto}", f"steps={STEPS}"))
+        self.assertIn(
+            "only the language model is trained",
+            self.train("model=gemma", "lora={train_tokens: auto}", f"steps={STEPS}"),
+        )
         validation = encode(make_tokenizer(), self.validation)
-        for model in (load(self.work / "run/model"), peft.PeftModel.from_pretrained(load(self.work / "gemma"), self.work / "run/adapter")):
+        for model in (
+            load(self.work / "run/model"),
+            peft.PeftModel.from_pretrained(load(self.work / "gemma"), self.work / "run/adapter"),
+        ):
             self.assertAlmostEqual(model(**validation).loss.item(), self.result()["val_loss"], delta=1e-4)

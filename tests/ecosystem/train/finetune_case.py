@@ -25,19 +25,30 @@ def encode(tokenizer, chats):
     rows = []
     for messages in chats:
         ids = tokenizer.apply_chat_template(messages, return_dict=True)["input_ids"]
-        prompt = len(tokenizer.apply_chat_template(messages[:-1], add_generation_prompt=True, return_dict=True)["input_ids"])
+        prompt = len(
+            tokenizer.apply_chat_template(messages[:-1], add_generation_prompt=True, return_dict=True)[
+                "input_ids"
+            ]
+        )
         rows.append((torch.tensor(ids), torch.tensor([-100] * prompt + ids[prompt:])))
 
     def padded(tensors, value):
         return torch.nn.utils.rnn.pad_sequence(list(tensors), batch_first=True, padding_value=value)
 
     ids, labels = zip(*rows, strict=True)
-    return {"input_ids": padded(ids, 0), "labels": padded(labels, -100), "attention_mask": padded(map(torch.ones_like, ids), 0)}
+    return {
+        "input_ids": padded(ids, 0),
+        "labels": padded(labels, -100),
+        "attention_mask": padded(map(torch.ones_like, ids), 0),
+    }
 
 
 def reference_losses(model, batch, lr, steps=STEPS, epsilon=1e-8):
     trainable = [parameter for parameter in model.parameters() if parameter.requires_grad]
-    groups = [{"params": [one for one in trainable if (one.dim() > 1) == decays], "weight_decay": 0.1 * decays} for decays in (True, False)]
+    groups = [
+        {"params": [one for one in trainable if (one.dim() > 1) == decays], "weight_decay": 0.1 * decays}
+        for decays in (True, False)
+    ]
     optimizer = torch.optim.AdamW(groups, lr=lr, eps=epsilon)
     schedule = transformers.get_cosine_schedule_with_warmup(optimizer, 3, steps)
     losses = []
@@ -80,7 +91,9 @@ class FineTuningCase(ModelCase):
         self.assertTrue(samples, output)
         for prompt, answer in samples:
             ids = tokenizer(json.loads(prompt), add_special_tokens=False, return_tensors="pt")["input_ids"]
-            generated = model.eval().generate(ids, attention_mask=torch.ones_like(ids), max_new_tokens=64, do_sample=False)
+            generated = model.eval().generate(
+                ids, attention_mask=torch.ones_like(ids), max_new_tokens=64, do_sample=False
+            )
             self.assertEqual(json.loads(answer), tokenizer.decode(generated[0, ids.shape[1] :]))
 
     def result(self, output="run"):

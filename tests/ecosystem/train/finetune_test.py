@@ -32,7 +32,13 @@ class Parity(FineTuningCase):
     """Each batch has all records, so their order does not matter."""
 
     def assert_parity(self, base, *overrides, lora=False, lr=3e-3, tolerance=1e-3):
-        overrides = (f"model={base}", f"optimizer.lr={lr}", "--overwrite", *overrides, *(["lora={rank: 4, alpha: 12}"] if lora else []))
+        overrides = (
+            f"model={base}",
+            f"optimizer.lr={lr}",
+            "--overwrite",
+            *overrides,
+            *(["lora={rank: 4, alpha: 12}"] if lora else []),
+        )
         self.train(*overrides)
         model = load(base)
         tokenizer = self.tokenizer = transformers.AutoTokenizer.from_pretrained(self.work / "run/model")
@@ -40,15 +46,25 @@ class Parity(FineTuningCase):
 
         def assert_validation_loss(candidate, key="val_loss"):
             with torch.no_grad():
-                self.assertAlmostEqual(candidate.eval()(**validation).loss.item(), self.result()[key], delta=tolerance)
+                self.assertAlmostEqual(
+                    candidate.eval()(**validation).loss.item(), self.result()[key], delta=tolerance
+                )
 
         assert_validation_loss(model, "base_val_loss")
         if lora:
             # The learning rate of the first step is 0, so this adapter has the initial values.
-            self.train(*overrides, "steps=1", "output=initial", "data.validation_files=", "data.validation_fraction=0")
+            self.train(
+                *overrides,
+                "steps=1",
+                "output=initial",
+                "data.validation_files=",
+                "data.validation_fraction=0",
+            )
             model = peft.PeftModel.from_pretrained(model, self.work / "initial/adapter", is_trainable=True)
         expected = reference_losses(model, encode(tokenizer, self.chats), lr)
-        print(f"{base} {'LoRA' if lora else 'full'}: largest difference {max(abs(a - b) for a, b in zip(self.losses(), expected, strict=True)):.1e}")
+        print(
+            f"{base} {'LoRA' if lora else 'full'}: largest difference {max(abs(a - b) for a, b in zip(self.losses(), expected, strict=True)):.1e}"
+        )
         torch.testing.assert_close(self.losses(), expected, rtol=0, atol=tolerance)
         self.assertLess(expected[-1], expected[0] - 0.05)
         assert_validation_loss(load(self.work / "run/model"))
@@ -56,20 +72,33 @@ class Parity(FineTuningCase):
             assert_validation_loss(peft.PeftModel.from_pretrained(load(base), self.work / "run/adapter"))
 
     def test_all_weights_of_a_mixture_of_experts_on_sharded_ranks(self):
-        self.assert_parity(self.save_model("mixtral"), "parallel={ranks: 2, zero: 3}", "activation_checkpointing=true")
+        self.assert_parity(
+            self.save_model("mixtral"), "parallel={ranks: 2, zero: 3}", "activation_checkpointing=true"
+        )
 
     def test_lora(self):
-        self.assert_parity(self.save_model("llama3"), "parallel={ranks: 2, zero: 3}", "gradient_accumulation=2", lora=True)
+        self.assert_parity(
+            self.save_model("llama3"), "parallel={ranks: 2, zero: 3}", "gradient_accumulation=2", lora=True
+        )
 
     def test_tensor_and_pipeline_parallelism(self):
-        self.assert_parity(self.save_model("llama3"), "parallel={ranks: 4, tensor: 2, pipeline: 2}", tolerance=1e-5)
+        self.assert_parity(
+            self.save_model("llama3"), "parallel={ranks: 4, tensor: 2, pipeline: 2}", tolerance=1e-5
+        )
 
     @slow
     def test_context_and_expert_parallelism(self):
         base = self.save_model("mixtral")
-        self.assert_parity(base, "parallel={ranks: 4, context: 2, attention: ring, expert: 4, zero: 3}", tolerance=1e-4)
-        self.assert_parity(base, "parallel={ranks: 4, context: flexible, pipeline: 2}", lora=True, tolerance=1e-4)
-        tokens = sum(len(self.tokenizer.apply_chat_template(chat, return_dict=True)["input_ids"]) for chat in self.chats)
+        self.assert_parity(
+            base, "parallel={ranks: 4, context: 2, attention: ring, expert: 4, zero: 3}", tolerance=1e-4
+        )
+        self.assert_parity(
+            base, "parallel={ranks: 4, context: flexible, pipeline: 2}", lora=True, tolerance=1e-4
+        )
+        tokens = sum(
+            len(self.tokenizer.apply_chat_template(chat, return_dict=True)["input_ids"])
+            for chat in self.chats
+        )
         self.assertEqual({line["tokens"] for line in read_lines(self.work / "run/metrics.jsonl")}, {tokens})
 
     @slow
@@ -82,36 +111,52 @@ class Parity(FineTuningCase):
     def test_packed_records_do_not_see_each_other(self):
         self.write_chats("train.jsonl", self.chats[:2])
         self.chats = self.chats[:2]
-        self.assert_parity(self.save_model("mistral"), "data.packing=best_fit", "data.max_length=256", "batch_size=1")
+        self.assert_parity(
+            self.save_model("mistral"), "data.packing=best_fit", "data.max_length=256", "batch_size=1"
+        )
 
     @needs_model(SMOL)
     def test_smollm2(self):
         self.use_chats(2)
         self.assert_parity(SMOL, "batch_size=2", "evaluate_every=20", "checkpoint_every=20", lr=2e-5)
-        self.assert_parity(SMOL, "batch_size=2", "evaluate_every=20", "checkpoint_every=20", lr=2e-4, lora=True)
+        self.assert_parity(
+            SMOL, "batch_size=2", "evaluate_every=20", "checkpoint_every=20", lr=2e-4, lora=True
+        )
 
 
 class Runs(FineTuningCase):
     def setUp(self):
         super().setUp()
         self.use_chats(40)
-        (self.work / "finetune.yaml").write_text(f"{SETTINGS}model: {self.save_model('llama3').name}\nlora: {{rank: 2, dropout: 0.1}}\n")
+        (self.work / "finetune.yaml").write_text(
+            f"{SETTINGS}model: {self.save_model('llama3').name}\nlora: {{rank: 2, dropout: 0.1}}\n"
+        )
 
     @slow
     def test_a_killed_run_resumes_with_the_same_result(self):
         settings = ("steps=300", "checkpoint_every=7", "parallel.cpus=1")
         self.train(*settings, "output=whole")
         process = self.start("troupe", "train", "finetune.yaml", *settings)
-        wait_until(lambda: process.poll() is not None or len(read_lines(self.work / "run/metrics.jsonl")) > 30, "30 steps", self.timeout)
+        wait_until(
+            lambda: process.poll() is not None or len(read_lines(self.work / "run/metrics.jsonl")) > 30,
+            "30 steps",
+            self.timeout,
+        )
         process.send_signal(signal.SIGKILL)
         self.finish(process, -signal.SIGKILL)
         self.assertIn("resumes from step", self.train(*settings))
         self.assertEqual(self.losses(), self.losses("whole"))
         self.assertEqual(self.result(), self.result("whole"))
-        self.assertEqual((self.work / "run/model/model.safetensors").read_bytes(), (self.work / "whole/model/model.safetensors").read_bytes())
+        self.assertEqual(
+            (self.work / "run/model/model.safetensors").read_bytes(),
+            (self.work / "whole/model/model.safetensors").read_bytes(),
+        )
 
     def test_a_second_run_continues_only_the_same_training_and_the_lineage_is_complete(self):
-        self.assertRegex(self.train(), r"step 20/20  loss .* tokens/s  MFU \d+%  0s left\nstep 20: validation loss .* \(base model: validation loss")
+        self.assertRegex(
+            self.train(),
+            r"step 20/20  loss .* tokens/s  MFU \d+%  0s left\nstep 20: validation loss .* \(base model: validation loss",
+        )
         (self.work / "run/model/README.md").touch()
         self.assertIn("already finished", self.train())
         self.assertTrue((self.work / "run/model/README.md").exists())
@@ -121,8 +166,16 @@ class Runs(FineTuningCase):
 
         self.call("troupe", "model", "push", "tuned", "run/model")
         lineage = json.loads(self.call("troupe", "model", "show", "tuned", "--json"))["lineage"]
-        self.assertEqual((lineage["settings"]["optimizer"]["lr"], lineage["earlier_stages"][0]["settings"]["optimizer"]["lr"]), (0.001, 0.003))
-        self.assertEqual((lineage["settings"]["seed"], lineage["libraries"]["transformers"]), (1, transformers.__version__))
+        self.assertEqual(
+            (
+                lineage["settings"]["optimizer"]["lr"],
+                lineage["earlier_stages"][0]["settings"]["optimizer"]["lr"],
+            ),
+            (0.001, 0.003),
+        )
+        self.assertEqual(
+            (lineage["settings"]["seed"], lineage["libraries"]["transformers"]), (1, transformers.__version__)
+        )
         text = self.call("troupe", "model", "show", "tuned")
         for path in ("train.jsonl", "llama3/config.json", self.env["TROUPE_TRAINER"]):
             self.assertIn(hashlib.sha256((self.work / path).read_bytes()).hexdigest(), text)
@@ -146,20 +199,50 @@ class Runs(FineTuningCase):
         self.assertIn("ranks: 2,", self.train("parallel=auto", "parallel.cluster=large.yaml", "steps=25"))
         settings = ("parallel.cluster=small.yaml", "batch_size=32", "steps=2", "--overwrite")
         self.assertIn("warning: each rank needs about", self.train(*settings))
-        self.assertIn("found no layout", self.train(*settings, "parallel.auto=true", "lora.rank=4096", status=1))
-        self.assertIn("num_key_value_heads (2), got 4", self.train("parallel={ranks: 4, tensor: 4}", "--overwrite", status=1))
+        self.assertIn(
+            "found no layout", self.train(*settings, "parallel.auto=true", "lora.rank=4096", status=1)
+        )
+        self.assertIn(
+            "num_key_value_heads (2), got 4",
+            self.train("parallel={ranks: 4, tensor: 4}", "--overwrite", status=1),
+        )
 
     @slow
     def test_a_job_holds_a_mesh(self):
-        self.call("troupe", "run", "--local", "--cpus", "3", "troupe", "job", "submit", "--wait", "--cpus", "2", "--",
-                  "troupe", "train", "finetune.yaml", "parallel={ranks: 4, tensor: 2, pipeline: 2}")
+        self.call(
+            "troupe",
+            "run",
+            "--local",
+            "--cpus",
+            "3",
+            "troupe",
+            "job",
+            "submit",
+            "--wait",
+            "--cpus",
+            "2",
+            "--",
+            "troupe",
+            "train",
+            "finetune.yaml",
+            "parallel={ranks: 4, tensor: 2, pipeline: 2}",
+        )
         self.assertEqual(self.result()["step"], 20)
 
     @slow
     def test_two_clusters_train_one_model(self):
-        sites = [self.start("troupe", "train", "finetune.yaml", f"local_sgd={{exchange_dir: shared, site: {site}, every: 6}}", f"output=site{site}", *layout,
-                            TROUPE_HOME=str(self.directory / f"home{site}"))
-                 for site, layout in enumerate(([], ["parallel={ranks: 2, tensor: 2}"]))]
+        sites = [
+            self.start(
+                "troupe",
+                "train",
+                "finetune.yaml",
+                f"local_sgd={{exchange_dir: shared, site: {site}, every: 6}}",
+                f"output=site{site}",
+                *layout,
+                TROUPE_HOME=str(self.directory / f"home{site}"),
+            )
+            for site, layout in enumerate(([], ["parallel={ranks: 2, tensor: 2}"]))
+        ]
         for process in sites:
             self.finish(process)
         self.assertNotEqual(self.losses("site0"), self.losses("site1"))
@@ -169,7 +252,10 @@ class Runs(FineTuningCase):
 
     @slow
     def test_unsuitable_data_is_refused(self):
-        self.write_chats("roles.jsonl", self.chats[:2] + [[turn | {"role": "human"} for turn in chat] for chat in self.chats[2:]])
+        self.write_chats(
+            "roles.jsonl",
+            self.chats[:2] + [[turn | {"role": "human"} for turn in chat] for chat in self.chats[2:]],
+        )
         self.assertIn("95% of the records were dropped", self.train("data.files=roles.jsonl", status=1))
         self.assertIn("packing must be none or best_fit", self.train("data.packing=concatenate", status=1))
         tokenizer = json.loads((self.work / "llama3/tokenizer.json").read_text())
@@ -178,7 +264,9 @@ class Runs(FineTuningCase):
         shutil.copytree(self.work / "llama3", self.work / "other")
         (self.work / "other/tokenizer.json").write_text(json.dumps(tokenizer))
         for name in ("other", "llama3"):
-            (self.work / f"{name}.yaml").write_text(f"input: train.jsonl\ntokenize: {{tokenizer: {name}, length: 200}}\n")
+            (self.work / f"{name}.yaml").write_text(
+                f"input: train.jsonl\ntokenize: {{tokenizer: {name}, length: 200}}\n"
+            )
             self.call("troupe", "data", "prepare", f"{name}.yaml")
         self.assertIn("gives other tokens", self.train("data={prepared: other}", status=1))
         self.assertNotIn("cannot confirm", self.train("data={prepared: llama3}"))
@@ -187,8 +275,26 @@ class Runs(FineTuningCase):
     def test_a_version_of_the_registry_is_trained_further_as_a_job(self):
         self.train()
         self.call("troupe", "model", "push", "tuned", "run/model")
-        self.call("troupe", "run", "--local", "--cpus", "4", "troupe", "job", "submit", "--wait", "--cpus", "2", "--",
-                  "troupe", "train", "finetune.yaml", "model=tuned@1", "output=second", "parallel.ranks=2")
+        self.call(
+            "troupe",
+            "run",
+            "--local",
+            "--cpus",
+            "4",
+            "troupe",
+            "job",
+            "submit",
+            "--wait",
+            "--cpus",
+            "2",
+            "--",
+            "troupe",
+            "train",
+            "finetune.yaml",
+            "model=tuned@1",
+            "output=second",
+            "parallel.ranks=2",
+        )
         self.assertAlmostEqual(self.result("second")["base_val_loss"], self.result()["val_loss"], delta=1e-4)
         base = json.loads((self.work / "second/model/lineage.json").read_text())["base_model"]
         self.assertEqual((base["name"], base["lineage"]["results"]["step"]), ("tuned@1", 20))
@@ -209,8 +315,18 @@ class Runs(FineTuningCase):
         for path in (self.work / "llama3").glob("model*"):
             path.unlink()
         (self.work / "text.txt").write_text("".join(f"line {index} of the text\n" for index in range(300)))
-        settings = ("lora=", "data={files: text.txt, format: text, packing: concatenate, max_length: 64}", "steps=", "epochs=2", "parallel={ranks: 2, zero: 3}")
+        settings = (
+            "lora=",
+            "data={files: text.txt, format: text, packing: concatenate, max_length: 64}",
+            "steps=",
+            "epochs=2",
+            "parallel={ranks: 2, zero: 3}",
+        )
         self.assertIn("initialize: random", self.train(*settings, status=1))
         self.assertRegex(self.train(*settings, "initialize=random"), r"holding out \d+ records, about 5%")
         self.assertLess(self.result()["val_loss"], self.result()["base_val_loss"] - 1)
-        self.assertEqual(load(self.work / "run/model").state_dict().keys() - load_file(self.work / "run/model/model.safetensors").keys(), {"lm_head.weight"})
+        self.assertEqual(
+            load(self.work / "run/model").state_dict().keys()
+            - load_file(self.work / "run/model/model.safetensors").keys(),
+            {"lm_head.weight"},
+        )

@@ -34,13 +34,26 @@ class Installed(ModelCase):
             subprocess.run([TOP / "tools/package", "--output", packages, "trainer"], check=True, timeout=7200)
         cls.venv = directory / "venv"
         subprocess.run([sys.executable, "-m", "venv", cls.venv], check=True, timeout=600)
-        install = [cls.venv / "bin/pip", "install", "--quiet", "--no-compile", "--no-cache-dir", "--find-links", packages, "troupe-cluster[train]"]
-        subprocess.run([*install, "--constraint", TOP / "tests/ecosystem/requirements.txt"], check=True, timeout=3600)
+        install = [
+            cls.venv / "bin/pip",
+            "install",
+            "--quiet",
+            "--no-compile",
+            "--no-cache-dir",
+            "--find-links",
+            packages,
+            "troupe-cluster[train]",
+        ]
+        subprocess.run(
+            [*install, "--constraint", TOP / "tests/ecosystem/requirements.txt"], check=True, timeout=3600
+        )
         cls.troupe = cls.venv / "bin/troupe"
 
     def setUp(self):
         super().setUp()
-        self.env = {name: value for name, value in self.env.items() if name not in ("PYTHONPATH", "VIRTUAL_ENV")} | {"PATH": "/usr/bin:/bin"}
+        self.env = {
+            name: value for name, value in self.env.items() if name not in ("PYTHONPATH", "VIRTUAL_ENV")
+        } | {"PATH": "/usr/bin:/bin"}
         self.save_model("llama3")
         self.write_chats("train.jsonl", make_chats(6))
         (self.work / "finetune.yaml").write_text(json.dumps(SETTINGS))
@@ -74,10 +87,16 @@ class Installed(ModelCase):
         version = f"{sys.version_info.major}.{sys.version_info.minor}"
         packages = f"lib/python{version}/site-packages"
         root = BareRoot(self.directory / "root")
-        root.add_for_user(conda_environment(f"python-{version}", f"python={version}", "pip"), f"{HOME}/python")
+        root.add_for_user(
+            conda_environment(f"python-{version}", f"python={version}", "pip"), f"{HOME}/python"
+        )
         # The wheels of NumPy and PyTorch need the libraries that manylinux guarantees.
         old = conda_environment("libstdcxx-8", "libstdcxx-ng=8", "libgcc-ng=8")
-        for library in (old / "lib/libstdc++.so.6", old / "lib/libgcc_s.so.1", root.path(f"{HOME}/python/lib/libz.so.1")):
+        for library in (
+            old / "lib/libstdc++.so.6",
+            old / "lib/libgcc_s.so.1",
+            root.path(f"{HOME}/python/lib/libz.so.1"),
+        ):
             shutil.copy(library, root.path("lib64"))
         root.add_for_user(f"{self.work}/.", HOME)
         # pip would have created this script, which starts the engine.
@@ -99,7 +118,11 @@ class Installed(ModelCase):
         own.mkdir()
         elsewhere = in_namespace("mount", f"{bind_mount(self.venv, own)} && mount -t tmpfs none {self.venv}")
         wait_for_output(self.start(self.troupe, "head"), "listening on", self.timeout)
-        wait_for_output(self.start(*elsewhere, own / "bin/python3", "-m", "troupe", "node", "--cpus", "2"), "joined", self.timeout)
+        wait_for_output(
+            self.start(*elsewhere, own / "bin/python3", "-m", "troupe", "node", "--cpus", "2"),
+            "joined",
+            self.timeout,
+        )
         rows = json.loads(self.call(self.troupe, "doctor", "--cluster", "--json"))
         self.assertIn(f"({own}/", next(row["detail"] for row in rows if row["check"] == "PyTorch"))
         self.train("parallel.ranks=2")
@@ -107,11 +130,16 @@ class Installed(ModelCase):
 
     def test_a_missing_pytorch_is_named(self):
         self.hide("torch")
-        self.assertRegex(self.train(status=1), rf"the trainer needs PyTorch \S+, but {self.venv}/bin/python\S* has no PyTorch")
+        self.assertRegex(
+            self.train(status=1),
+            rf"the trainer needs PyTorch \S+, but {self.venv}/bin/python\S* has no PyTorch",
+        )
 
     def test_another_version_is_named(self):
         self.hide("torch/version.py").write_text("__version__ = '2.7.1+cu126'\ncuda = '12.6'\n")
-        self.assertRegex(self.train(status=1), r"the trainer needs PyTorch \S+, but \S+ has PyTorch 2.7.1\+cu126")
+        self.assertRegex(
+            self.train(status=1), r"the trainer needs PyTorch \S+, but \S+ has PyTorch 2.7.1\+cu126"
+        )
 
     def test_a_missing_library_is_named(self):
         self.hide("nvidia/cusparselt")
@@ -127,4 +155,7 @@ class Installed(ModelCase):
         del self.env["CUDA_VISIBLE_DEVICES"]
         self.env |= {"LD_LIBRARY_PATH": str(driver), "TROUPE_EMULATOR_DRIVER": "12040"}
         for command in (["doctor"], ["gpu-check"], ["train", "finetune.yaml", "parallel.gpus=1"]):
-            self.assertRegex(self.call(self.troupe, *command, status=1), "the NVIDIA driver is too old for PyTorch .* needs driver 580 or later")
+            self.assertRegex(
+                self.call(self.troupe, *command, status=1),
+                "the NVIDIA driver is too old for PyTorch .* needs driver 580 or later",
+            )

@@ -33,4 +33,6 @@ class CudaLibraries(EcosystemCase):
         for path in WHEELS.glob("*/lib/libnvrtc*.so.*"):
             (directory / path.name).write_bytes(path.read_bytes().replace(b"$ORIGIN\0", b"/absent\0", 1))
         (nvrtc,) = directory.glob("libnvrtc.so.*")
-        self.assertIn("nvrtc 0,", self.call("troupe", "run", "--local", "env", f"LD_PRELOAD={nvrtc}", self.program))
+        self.assertIn(
+            "nvrtc 0,", self.call("troupe", "run", "--local", "env", f"LD_PRELOAD={nvrtc}", self.program)
+        )

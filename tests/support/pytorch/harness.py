@@ -26,7 +26,11 @@ def save_safetensors(state, path):
     for name, tensor in state.items():
         content = tensor.contiguous().numpy().tobytes()
         dtype = {torch.float32: "F32", torch.int64: "I64"}[tensor.dtype]
-        header[name] = {"dtype": dtype, "shape": list(tensor.shape), "data_offsets": [len(data), len(data) + len(content)]}
+        header[name] = {
+            "dtype": dtype,
+            "shape": list(tensor.shape),
+            "data_offsets": [len(data), len(data) + len(content)],
+        }
         data += content
     text = json.dumps(header).encode()
     path.write_bytes(struct.pack("<Q", len(text)) + text + data)
@@ -39,7 +43,13 @@ class TorchCase(unittest.TestCase):
     def setUp(self):
         self.directory = Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, self.directory)
-        self.environment = os.environ | {"GLOO_SOCKET_IFNAME": "lo", "GLOG_minloglevel": "2", "TORCH_CPP_LOG_LEVEL": "ERROR", "OPENBLAS_NUM_THREADS": "1", "TROUPE_BLOBS": str(self.directory / "blobs")}
+        self.environment = os.environ | {
+            "GLOO_SOCKET_IFNAME": "lo",
+            "GLOG_minloglevel": "2",
+            "TORCH_CPP_LOG_LEVEL": "ERROR",
+            "OPENBLAS_NUM_THREADS": "1",
+            "TROUPE_BLOBS": str(self.directory / "blobs"),
+        }
         self.pytorch_environment = dict(self.environment)
         for model in MODELS:
             save_safetensors(make_network(model).state_dict(), self.directory / f"{model}.safetensors")
@@ -51,7 +61,13 @@ class TorchCase(unittest.TestCase):
 
     def train(self, *runs):
         """Each run starts with the name of its model. Returns the results, and keeps standard error in `self.messages`."""
-        done = processes.run(*self.command(*runs), status=None, cwd=self.directory, env=self.environment, timeout=TIMEOUT_SECONDS)
+        done = processes.run(
+            *self.command(*runs),
+            status=None,
+            cwd=self.directory,
+            env=self.environment,
+            timeout=TIMEOUT_SECONDS,
+        )
         self.messages = done.stderr
         self.assertNotIn("repeated or omitted samples", self.messages)
         self.assertEqual(done.returncode, 0, done.stderr)
@@ -63,7 +79,10 @@ class TorchCase(unittest.TestCase):
         """Each phase is a number of ranks and a number of steps."""
         ranks = [count for count, steps in phases for _ in range(steps)]
         order = self.order(len(ranks) * batch)
-        return [{"ranks": count, "samples": order[step * batch : (step + 1) * batch]} for step, count in enumerate(ranks)]
+        return [
+            {"ranks": count, "samples": order[step * batch : (step + 1) * batch]}
+            for step, count in enumerate(ranks)
+        ]
 
     def order(self, count):
         if count > len(getattr(self, "known_order", ())):
@@ -74,7 +93,10 @@ class TorchCase(unittest.TestCase):
         directory = Path(tempfile.mkdtemp(dir=self.directory))
         (directory / "runs.json").write_text(json.dumps(runs))
         script = Path(__file__).with_name("reference.py")
-        ranks = [subprocess.Popen(python_command(script, rank, directory), env=self.pytorch_environment) for rank in range(WORLD_SIZE)]
+        ranks = [
+            subprocess.Popen(python_command(script, rank, directory), env=self.pytorch_environment)
+            for rank in range(WORLD_SIZE)
+        ]
         for process in ranks:
             self.addCleanup(process.wait)
             self.addCleanup(process.kill)
@@ -87,14 +109,26 @@ class TorchCase(unittest.TestCase):
         self.assertEqual(set(result["state"]), set(expected["state"]))
         for name, value in expected["state"].items():
             wanted = value.double().flatten().nan_to_num(0, 1e30, -1e30)
-            torch.testing.assert_close(torch.tensor(result["state"][name], dtype=torch.double), wanted, rtol=0, atol=tolerance, msg=lambda text, name=name: f"{name}: {text}")
+            torch.testing.assert_close(
+                torch.tensor(result["state"][name], dtype=torch.double),
+                wanted,
+                rtol=0,
+                atol=tolerance,
+                msg=lambda text, name=name: f"{name}: {text}",
+            )
         self.assertEqual(result["step"], len(expected["losses"]))
         for step in result["steps"]:
             for name, values in (("loss", expected["losses"]), ("grad_norm", expected["norms"])):
                 wanted = values[step["step"] - 1]
-                self.assertAlmostEqual(step[name], wanted, delta=tolerance * max(1, wanted), msg=f"{name} of step {step['step']}")
+                self.assertAlmostEqual(
+                    step[name], wanted, delta=tolerance * max(1, wanted), msg=f"{name} of step {step['step']}"
+                )
         if result["evaluation"]:
-            self.assertAlmostEqual(result["evaluation"]["val_loss"], expected["val_loss"], delta=tolerance * max(1, expected["val_loss"]))
+            self.assertAlmostEqual(
+                result["evaluation"]["val_loss"],
+                expected["val_loss"],
+                delta=tolerance * max(1, expected["val_loss"]),
+            )
 
     def assert_all_match(self, cases, tolerance=1e-5):
         """`cases` maps the runs of torch_trainee to those of PyTorch."""
@@ -109,4 +143,6 @@ class TorchCase(unittest.TestCase):
         return results
 
     def checkpoint(self, *arguments, status=0):
-        return troupe("checkpoint", *arguments, status=status, cwd=self.directory, timeout=TIMEOUT_SECONDS).output
+        return troupe(
+            "checkpoint", *arguments, status=status, cwd=self.directory, timeout=TIMEOUT_SECONDS
+        ).output

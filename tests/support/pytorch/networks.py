@@ -67,7 +67,12 @@ class Network(nn.Module):
             self.embedding = nn.Embedding(VOCABULARY, WIDTH)
         else:
             self.stem = nn.Linear(FEATURES, WIDTH)
-        layer = {"mlp": DenseLayer, "batchnorm": NormLayer, "transformer": AttentionLayer, "moe": ExpertLayer}[kind]
+        layer = {
+            "mlp": DenseLayer,
+            "batchnorm": NormLayer,
+            "transformer": AttentionLayer,
+            "moe": ExpertLayer,
+        }[kind]
         self.layer0, self.layer1, self.layer2 = layer(), layer(), layer()
         self.head = nn.Linear(WIDTH, VOCABULARY if kind == "transformer" else CLASSES, bias=False)
         if kind == "transformer":
@@ -91,7 +96,9 @@ class Network(nn.Module):
         for layer in (self.layer0, self.layer1, self.layer2):
             x, auxiliary = layer(x)
             total = total + auxiliary
-        return total + nn.functional.cross_entropy(self.head(x).flatten(0, -2).float(), targets.flatten(), reduction="sum")
+        return total + nn.functional.cross_entropy(
+            self.head(x).flatten(0, -2).float(), targets.flatten(), reduction="sum"
+        )
 
     def data(self, samples):
         rows = torch.tensor(samples).unsqueeze(1)

@@ -21,7 +21,11 @@ WORLD_SIZE = 3
 def make_optimizer(network, run):
     trainable = {name: value for name, value in network.named_parameters() if value.requires_grad}
     groups = [
-        {"params": [value for name, value in trainable.items() if name.endswith(".bias")], "lr": 6e-3, "weight_decay": 0},
+        {
+            "params": [value for name, value in trainable.items() if name.endswith(".bias")],
+            "lr": 6e-3,
+            "weight_decay": 0,
+        },
         {"params": [value for name, value in trainable.items() if not name.endswith(".bias")]},
     ]
     if run.get("sgd"):
@@ -61,7 +65,11 @@ def train(run, rank, groups):
             for target, state in zip((network, optimizer, schedule), states, strict=True):
                 target.load_state_dict(state)
             ranks = step["ranks"]
-            model = DistributedDataParallel(network, process_group=groups[ranks], find_unused_parameters=True) if rank < ranks else None
+            model = (
+                DistributedDataParallel(network, process_group=groups[ranks], find_unused_parameters=True)
+                if rank < ranks
+                else None
+            )
         if model is None:
             continue
         optimizer.zero_grad(set_to_none=True)

@@ -21,7 +21,13 @@ class ParameterServers(RegressionCase):
     def steps_while_a_worker_is_held(self, name, arguments, last_step):
         process = self.start(name, f"ranks=2 servers=2 steps=40 hold=3 {arguments}")
         events = self.root / name / "events"
-        wait_until(lambda: process.poll() is not None or (events.exists() and str(last_step) in events.read_text().split()), timeout=TIMEOUT_SECONDS)
+        wait_until(
+            lambda: (
+                process.poll() is not None
+                or (events.exists() and str(last_step) in events.read_text().split())
+            ),
+            timeout=TIMEOUT_SECONDS,
+        )
         (self.root / name / "release").touch()
         result = self.result_of(process)
         self.assertLess(result["steps"][-1][0], result["steps"][0][0] / 4)
@@ -36,12 +42,17 @@ class ParameterServers(RegressionCase):
     def test_an_asynchronous_worker_never_waits(self):
         process = self.start("a", "ranks=2 servers=2 steps=40 hold=3 async=1")
         events = self.root / "a/events"
-        wait_until(lambda: process.poll() is not None or (events.exists() and "39" in events.read_text().split()), timeout=TIMEOUT_SECONDS)
+        wait_until(
+            lambda: process.poll() is not None or (events.exists() and "39" in events.read_text().split()),
+            timeout=TIMEOUT_SECONDS,
+        )
         (self.root / "a/release").touch()
         self.assertEqual(len(self.result_of(process)["steps"]), 40)
 
     def test_unsupported_options_are_refused(self):
-        self.assertIn("cannot be combined with checkpoint_dir()", self.error_of(self.start("a", "servers=1 dir=run")))
+        self.assertIn(
+            "cannot be combined with checkpoint_dir()", self.error_of(self.start("a", "servers=1 dir=run"))
+        )
         self.assertIn("6 parameter servers need", self.error_of(self.start("a", "servers=6")))
 
 

@@ -42,7 +42,9 @@ class RegressionCase(unittest.TestCase):
         directory.mkdir(exist_ok=True)
         command = ["troupe", "run", "--local", "--cpus", "4", shutil.which("regression_trainee"), arguments]
         environment = os.environ | {"TROUPE_BLOBS": str(directory / "blobs")}
-        process = subprocess.Popen(command, cwd=directory, env=environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        process = subprocess.Popen(
+            command, cwd=directory, env=environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+        )
         self.addCleanup(process.wait, TIMEOUT_SECONDS)
         self.addCleanup(process.terminate)
         return process
@@ -59,5 +61,9 @@ class RegressionCase(unittest.TestCase):
 
     def assert_matches(self, result, reference):
         steps = reference.steps[len(reference.steps) - len(result["steps"]) :]
-        expected = {"steps": steps, "parameters": reference.parameters.tolist(), "evaluated_bias": reference.parameters[5].item()}
+        expected = {
+            "steps": steps,
+            "parameters": reference.parameters.tolist(),
+            "evaluated_bias": reference.parameters[5].item(),
+        }
         torch.testing.assert_close({name: result[name] for name in expected}, expected, rtol=0, atol=1e-5)

@@ -14,37 +14,65 @@ class Checkpoints(TorchCase):
 
     def test_interval_retention_best_and_export(self):
         # The highest validation loss counts as the best, so it is that of the first evaluation.
-        (trained,) = self.train("transformer ranks=2 stage=3 dir=run every=3 keep=2 evaluate=5 best=val_loss log=logs")
-        self.assertEqual([(entry["step"], entry["best"]) for entry in self.listed("run")], [(5, True), (18, False), (20, False)])
+        (trained,) = self.train(
+            "transformer ranks=2 stage=3 dir=run every=3 keep=2 evaluate=5 best=val_loss log=logs"
+        )
+        self.assertEqual(
+            [(entry["step"], entry["best"]) for entry in self.listed("run")],
+            [(5, True), (18, False), (20, False)],
+        )
         self.assertRegex(self.checkpoint("list", "run"), r"5 \(best\) .* val_loss")
         self.assertIn("of step 5", self.checkpoint("export", "run", "best.safetensors", "--best"))
         self.checkpoint("export", "run", "last.safetensors")
-        self.assertIn("--step must be 5, 18 or 20, got 7", self.checkpoint("export", "run", "x", "--step", "7", status=1))
+        self.assertIn(
+            "--step must be 5, 18 or 20, got 7",
+            self.checkpoint("export", "run", "x", "--step", "7", status=1),
+        )
         self.assertIn("is not a checkpoint directory", self.checkpoint("list", "missing", status=1))
         self.assertFalse((self.directory / "missing").exists())
-        self.assertIn("FILE must be a local path", self.checkpoint("export", "run", "s3://bucket/model.safetensors", status=2))
+        self.assertIn(
+            "FILE must be a local path",
+            self.checkpoint("export", "run", "s3://bucket/model.safetensors", status=2),
+        )
 
-        lines = [json.loads(line) for line in (self.directory / "logs/metrics.jsonl").read_text().splitlines()]
+        lines = [
+            json.loads(line) for line in (self.directory / "logs/metrics.jsonl").read_text().splitlines()
+        ]
         steps = [line for line in lines if "train/loss" in line]
-        self.assertEqual([(line["step"], line["train/rows"]) for line in steps], [(step, 8) for step in range(1, 21)])
+        self.assertEqual(
+            [(line["step"], line["train/rows"]) for line in steps], [(step, 8) for step in range(1, 21)]
+        )
         self.assertEqual([line["step"] for line in lines if "eval/val_loss" in line], [5, 10, 15, 20])
 
-        other, resumed, exported = self.train("moe dir=run", "transformer dir=run steps=21", "transformer weights=last.safetensors dir=again steps=1")
+        other, resumed, exported = self.train(
+            "moe dir=run",
+            "transformer dir=run steps=21",
+            "transformer weights=last.safetensors dir=again steps=1",
+        )
         self.assertIn("checkpoints of a different model", other["error"])
         self.assertEqual((resumed["resumed_from"], exported["resumed_from"]), (20, 0))
         self.checkpoint("export", "again", "start.safetensors", "--step", "0")
         size = sum(len(values) for values in trained["state"].values()) * 4
-        self.assertEqual(*((self.directory / name).read_bytes()[-size:] for name in ("start.safetensors", "last.safetensors")))
+        self.assertEqual(
+            *(
+                (self.directory / name).read_bytes()[-size:]
+                for name in ("start.safetensors", "last.safetensors")
+            )
+        )
 
     def test_a_resume_from_an_earlier_checkpoint_logs_each_step_once(self):
         self.train("mlp dir=run steps=4 log=logs")
         log = self.directory / "logs/metrics.jsonl"
         log.write_text(log.read_text() + '{"step": 5, "train/loss": 1}\n{"step": 6, "tr')
         self.train("mlp dir=run steps=6 log=logs", "mlp dir=other steps=2 log=logs")
-        self.assertEqual([json.loads(line)["step"] for line in log.read_text().splitlines()], [1, 2, 3, 4, 5, 6, 1, 2])
+        self.assertEqual(
+            [json.loads(line)["step"] for line in log.read_text().splitlines()], [1, 2, 3, 4, 5, 6, 1, 2]
+        )
 
     def test_a_resume_with_other_settings_trains_the_remaining_epochs(self):
-        _, resumed = self.train("mlp dir=run steps=4 batch=40", "mlp dir=run epochs=3 batch=40 evaluate=9 best=val_loss")
+        _, resumed = self.train(
+            "mlp dir=run steps=4 batch=40", "mlp dir=run epochs=3 batch=40 evaluate=9 best=val_loss"
+        )
         self.assertEqual((resumed["resumed_from"], resumed["step"]), (4, 8))
         self.assertEqual(self.listed("run")[-1]["samples"], 300)
         self.assertIn("keep_best_checkpoint changed from none to highest val_loss", self.messages)
@@ -69,14 +97,22 @@ class Checkpoints(TorchCase):
 
         write_with_a_large_value("untied.safetensors", "head.weight")
         write_with_a_large_value("large.safetensors", "head.weight", "embedding.weight")
-        untied, _ = self.train("transformer weights=untied.safetensors", "transformer weights=large.safetensors dir=large steps=1")
+        untied, _ = self.train(
+            "transformer weights=untied.safetensors",
+            "transformer weights=large.safetensors dir=large steps=1",
+        )
         self.assertIn("are tied in the model, but differ in", untied["error"])
-        self.assertIn("beyond the range of f16", self.checkpoint("export", "large", "x", "--step", "0", "--dtype", "f16"))
+        self.assertIn(
+            "beyond the range of f16",
+            self.checkpoint("export", "large", "x", "--step", "0", "--dtype", "f16"),
+        )
         self.assertNotIn("beyond the range", self.checkpoint("export", "run", "x", "--dtype", "f16"))
 
     def test_a_damaged_checkpoint_is_skipped(self):
         (whole,) = self.train("mlp ranks=2 stage=2 dir=run every=10")
-        newest, previous = (set((self.directory / f"run/names/steps/{step:012}").read_text().split()[1:]) for step in (20, 10))
+        newest, previous = (
+            set((self.directory / f"run/names/steps/{step:012}").read_text().split()[1:]) for step in (20, 10)
+        )
         # An export reads only the weights, and a single chunk may hold the optimizer's state instead.
         shutil.copytree(self.directory / "run", self.directory / "emptied")
         for directory, chunks in (("run", [min(newest - previous)]), ("emptied", newest - previous)):
@@ -105,7 +141,14 @@ class Checkpoints(TorchCase):
         self.assertEqual((resumed["resumed_from"], uninterrupted["evaluation"]["threads"]), (10, 2))
         # The reproducible mode decays a parameter without a gradient.
         for name in set(resumed["state"]) - {"spare"}:
-            self.assertLess(max(abs(a - b) for a, b in zip(resumed["state"][name], uninterrupted["state"][name], strict=True)), 1e-5, name)
+            self.assertLess(
+                max(
+                    abs(a - b)
+                    for a, b in zip(resumed["state"][name], uninterrupted["state"][name], strict=True)
+                ),
+                1e-5,
+                name,
+            )
 
 
 if __name__ == "__main__":

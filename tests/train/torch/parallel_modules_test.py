@@ -9,7 +9,17 @@ import torch
 
 
 def train(*layouts):
-    command = ["troupe", "run", "--local", "--nodes", "2", "--cpus", "1", shutil.which("snippet_torch_parallel"), *layouts]
+    command = [
+        "troupe",
+        "run",
+        "--local",
+        "--nodes",
+        "2",
+        "--cpus",
+        "1",
+        shutil.which("snippet_torch_parallel"),
+        *layouts,
+    ]
     done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=900)
     return done, [json.loads(line) for line in done.stdout.splitlines() if line.endswith("}")]
 

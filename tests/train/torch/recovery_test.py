@@ -38,7 +38,9 @@ class Recovery(TorchCase):
 
     def test_a_skipped_batch_leaves_no_trace(self):
         steps = [step for step in self.steps((2, 24)) if 7 not in step["samples"]][:20]
-        (result,) = self.assert_all_match({"batchnorm ranks=2 stage=2 fault=nan": {"model": "batchnorm", "steps": steps}})
+        (result,) = self.assert_all_match(
+            {"batchnorm ranks=2 stage=2 fault=nan": {"model": "batchnorm", "steps": steps}}
+        )
         self.assertEqual(result["skipped"], 4)
         self.assertRegex(self.messages, r"skipped a batch .* its samples are (.*, )?7\b")
 
@@ -55,11 +57,23 @@ class Recovery(TorchCase):
                 "ranks 2 "*) [ ! -e drained ] || touch enough ;;
               esac
             done"""
-        done = subprocess.run([*command[:-2], "/bin/sh", "-c", script, *command[-2:]], cwd=self.directory, env=self.environment, capture_output=True, text=True, check=True, timeout=TIMEOUT_SECONDS)
+        done = subprocess.run(
+            [*command[:-2], "/bin/sh", "-c", script, *command[-2:]],
+            cwd=self.directory,
+            env=self.environment,
+            capture_output=True,
+            text=True,
+            check=True,
+            timeout=TIMEOUT_SECONDS,
+        )
         self.assertTrue((self.directory / "enough").exists(), done.stderr)
         self.assertNotIn("rolled back", done.stderr)
         result = json.loads(done.stdout.splitlines()[-1])
-        self.assert_matches(result, self.pytorch({"model": "transformer", "steps": self.steps((1, result["step"]))})[0], tolerance=1e-4)
+        self.assert_matches(
+            result,
+            self.pytorch({"model": "transformer", "steps": self.steps((1, result["step"]))})[0],
+            tolerance=1e-4,
+        )
 
     def test_mistakes_are_named(self):
         cases = {
@@ -77,13 +91,17 @@ class Recovery(TorchCase):
                 self.assertIn(message, result.get("error", ""), self.messages)
 
     def test_a_forward_pass_may_change_a_parameter(self):
-        for result in self.train(*(f"transformer weights= ranks=2 max_norm=1 stage={stage}" for stage in (0, 2))):
+        for result in self.train(
+            *(f"transformer weights= ranks=2 max_norm=1 stage={stage}" for stage in (0, 2))
+        ):
             self.assertEqual(result.get("step"), 20, result.get("error"))
         self.assertIn("changes the parameter embedding.weight in place", self.messages)
         self.assertNotIn("diverged", self.messages)
 
     def test_a_validation_on_rank_0_leaves_the_parameters_unchanged(self):
-        plain, validated = self.train(*(f"transformer weights= ranks=2 max_norm=1 steps=1 batch=2 evaluate={every}" for every in (0, 1)))
+        plain, validated = self.train(
+            *(f"transformer weights= ranks=2 max_norm=1 steps=1 batch=2 evaluate={every}" for every in (0, 1))
+        )
         self.assertEqual(validated["state"], plain["state"])
         self.assertNotIn("diverged", self.messages)
 

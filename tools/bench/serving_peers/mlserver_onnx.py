@@ -18,4 +18,7 @@ class Onnx(MLModel):  # type: ignore[misc]
         inputs = {one.name: [base64.b64decode(text) for text in one.data] for one in payload.inputs}
         rows = await asyncio.wrap_future(self.thread.submit(self.rows.run, inputs))
         data = [base64.b64encode(row).decode() for row in rows]
-        return InferenceResponse(model_name=self.name, outputs=[ResponseOutput(name="output", datatype="BYTES", shape=[len(rows)], data=data)])
+        return InferenceResponse(
+            model_name=self.name,
+            outputs=[ResponseOutput(name="output", datatype="BYTES", shape=[len(rows)], data=data)],
+        )

@@ -22,7 +22,9 @@ class Onnx:
 
     @serve.batch(max_batch_size=int(os.environ["BENCH_BATCH"]), batch_wait_timeout_s=0.001)  # type: ignore[misc]
     async def run(self, requests: list[dict[str, bytes]]) -> Any:
-        return await asyncio.to_thread(self.rows.run, {name: [request[name] for request in requests] for name in requests[0]})
+        return await asyncio.to_thread(
+            self.rows.run, {name: [request[name] for request in requests] for name in requests[0]}
+        )
 
     async def __call__(self, request: Request) -> Response:
         body, offset = await request.body(), int(request.headers["inference-header-content-length"])

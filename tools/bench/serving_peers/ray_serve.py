@@ -24,7 +24,12 @@ class Digits:
     async def __call__(self, request: Request) -> dict[str, Any]:
         one = (await request.json())["inputs"][0]
         found = self.scores(np.array(one["data"], np.float32).reshape(one["shape"]))
-        output = {"name": "scores", "datatype": "FP32", "shape": list(found.shape), "data": found.ravel().tolist()}
+        output = {
+            "name": "scores",
+            "datatype": "FP32",
+            "shape": list(found.shape),
+            "data": found.ravel().tolist(),
+        }
         return {"model_name": "digits", "outputs": [output]}
 
 

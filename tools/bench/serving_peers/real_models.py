@@ -48,7 +48,14 @@ def model_file(model: str) -> Path:
         torch, transformers = importlib.import_module("torch"), importlib.import_module("transformers")
         network = transformers.AutoModelForImageClassification.from_pretrained("microsoft/resnet-50").eval()
         inputs = {name: torch.from_numpy(array) for name, array in example(model, 2).items()}
-        torch.onnx.export(network, (), file, kwargs=inputs, dynamic_shapes={"pixel_values": {0: "batch"}}, output_names=["logits"])
+        torch.onnx.export(
+            network,
+            (),
+            file,
+            kwargs=inputs,
+            dynamic_shapes={"pixel_values": {0: "batch"}},
+            output_names=["logits"],
+        )
     complete.touch()
     return file
 
@@ -72,8 +79,22 @@ def write_request(model: str) -> dict[str, Any]:
     script.write_text(f'{text}wrk.headers["Inference-Header-Content-Length"] = "{len(header)}"\n')
     texts = {name: base64.b64encode(array.tobytes()).decode() for name, array in arrays.items()}
     encoded = body.with_suffix(".base64")
-    encoded.write_text(json.dumps({"inputs": [{"name": name, "datatype": "BYTES", "shape": [1], "data": [text]} for name, text in texts.items()]}))
-    return {"script": str(script), "body": str(body), "header_length": len(header), "base64_body": str(encoded)}
+    encoded.write_text(
+        json.dumps(
+            {
+                "inputs": [
+                    {"name": name, "datatype": "BYTES", "shape": [1], "data": [text]}
+                    for name, text in texts.items()
+                ]
+            }
+        )
+    )
+    return {
+        "script": str(script),
+        "body": str(body),
+        "header_length": len(header),
+        "base64_body": str(encoded),
+    }
 
 
 def rows_per_second(session: Any, model: str, batch: int, seconds: float) -> float:
@@ -87,7 +108,9 @@ def rows_per_second(session: Any, model: str, batch: int, seconds: float) -> flo
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("command", choices=("prepare", "loop"))
     parser.add_argument("model", choices=BATCH_SIZES)
     parser.add_argument("--batch", type=int, default=1, help="rows per call of `loop` (default: 1)")
@@ -98,7 +121,10 @@ def main() -> None:
     if options.command == "loop":
         print(json.dumps({"rate": rows_per_second(session, options.model, options.batch, options.seconds)}))
         return
-    best = max(BATCH_SIZES[options.model], key=lambda batch: rows_per_second(session, options.model, batch, options.seconds))
+    best = max(
+        BATCH_SIZES[options.model],
+        key=lambda batch: rows_per_second(session, options.model, batch, options.seconds),
+    )
     print(json.dumps({"model": str(file), "batch": best, **write_request(options.model)}))
 
 

@@ -15,7 +15,21 @@ import pathlib
 import statistics
 import sys
 
-from functions import A3, A6, P3, P6, Function, ackley, branin, camel, hartmann, levy, rastrigin, rosenbrock, styblinski
+from functions import (
+    A3,
+    A6,
+    P3,
+    P6,
+    Function,
+    ackley,
+    branin,
+    camel,
+    hartmann,
+    levy,
+    rastrigin,
+    rosenbrock,
+    styblinski,
+)
 from problems import in_box
 from studies import OptunaStudy, TroupeStudy, search
 
@@ -56,7 +70,11 @@ def reference(file: pathlib.Path | None, seeds: int, trials: int) -> Results:
         for done in concurrent.futures.as_completed(futures):
             searcher, name = futures[done]
             found.setdefault(searcher, {})[name] = done.result()
-            print(f"Optuna's {searcher} on {name}: {statistics.median(done.result()):.4g}", file=sys.stderr, flush=True)
+            print(
+                f"Optuna's {searcher} on {name}: {statistics.median(done.result()):.4g}",
+                file=sys.stderr,
+                flush=True,
+            )
             if file:
                 file.write_text(json.dumps(found))
     return found
@@ -65,7 +83,10 @@ def reference(file: pathlib.Path | None, seeds: int, trials: int) -> Results:
 def run_troupe(program: str, seeds: int, trials: int) -> Results:
     def run(searcher: str, name: str) -> list[float]:
         problem = in_box(*FUNCTIONS[name])
-        return [search(TroupeStudy(program, searcher.replace("_", "-"), problem, seed), problem, seed, trials) for seed in range(seeds)]
+        return [
+            search(TroupeStudy(program, searcher.replace("_", "-"), problem, seed), problem, seed, trials)
+            for seed in range(seeds)
+        ]
 
     return {searcher: {name: run(searcher, name) for name in FUNCTIONS} for searcher in COUNTERPARTS}
 
@@ -86,9 +107,13 @@ def worse_by_chance(ours: dict[str, list[float]], theirs: dict[str, list[float]]
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("program", help="binary built from ask_and_tell.cpp")
-    parser.add_argument("--reference", type=pathlib.Path, help="cache file for Optuna's results (default: none)")
+    parser.add_argument(
+        "--reference", type=pathlib.Path, help="cache file for Optuna's results (default: none)"
+    )
     parser.add_argument("--seeds", type=int, default=20, help="number of seeds per function (default: 20)")
     parser.add_argument("--trials", type=int, default=100, help="number of trials per seed (default: 100)")
     options = parser.parse_args()

@@ -21,7 +21,12 @@ def hartmann(a: list[list[float]], p: list[list[int]]) -> Function:
 
 A3: list[list[float]] = [[3, 10, 30], [0.1, 10, 35], [3, 10, 30], [0.1, 10, 35]]
 P3 = [[3689, 1170, 2673], [4699, 4387, 7470], [1091, 8732, 5547], [381, 5743, 8828]]
-A6 = [[10, 3, 17, 3.5, 1.7, 8], [0.05, 10, 17, 0.1, 8, 14], [3, 3.5, 1.7, 10, 17, 8], [17, 8, 0.05, 10, 0.1, 14]]
+A6 = [
+    [10, 3, 17, 3.5, 1.7, 8],
+    [0.05, 10, 17, 0.1, 8, 14],
+    [3, 3.5, 1.7, 10, 17, 8],
+    [17, 8, 0.05, 10, 0.1, 14],
+]
 P6 = [
     [1312, 1696, 5569, 124, 8283, 5886],
     [2329, 4135, 8307, 3736, 1004, 9991],
@@ -36,7 +41,12 @@ def rosenbrock(x: Sequence[float]) -> float:
 
 def ackley(x: Sequence[float]) -> float:
     root = math.sqrt(sum(v * v for v in x) / len(x))
-    return 20 + math.e - 20 * math.exp(-0.2 * root) - math.exp(sum(math.cos(2 * math.pi * v) for v in x) / len(x))
+    return (
+        20
+        + math.e
+        - 20 * math.exp(-0.2 * root)
+        - math.exp(sum(math.cos(2 * math.pi * v) for v in x) / len(x))
+    )
 
 
 def camel(x: Sequence[float]) -> float:

@@ -39,9 +39,13 @@ def in_box(function: Function, box: Sequence[tuple[float, float]], **fields: Any
 
 def mixed(values: Values) -> Losses:
     """Imitates a network whose best learning rate depends on its optimizer."""
-    penalty, best_rate = {"adam": (0, -3.2), "sgd": (0.15, -1.8), "rmsprop": (0.08, -3.6)}[values["optimizer"]]
+    penalty, best_rate = {"adam": (0, -3.2), "sgd": (0.15, -1.8), "rmsprop": (0.08, -3.6)}[
+        values["optimizer"]
+    ]
     penalty += {"relu": 0.04, "gelu": 0, "tanh": 0.12}[values["activation"]]
-    rates = 0.3 * (math.log10(values["lr"]) - best_rate) ** 2 + 0.03 * (math.log10(values["decay"]) + 4.5) ** 2
+    rates = (
+        0.3 * (math.log10(values["lr"]) - best_rate) ** 2 + 0.03 * (math.log10(values["decay"]) + 4.5) ** 2
+    )
     sizes = 0.02 * (values["layers"] - 3) ** 2 + 0.03 * (math.log2(values["batch"]) - 7) ** 2
     return (penalty + rates + sizes + (values["dropout"] - 0.2) ** 2,)
 
@@ -60,16 +64,28 @@ def optimizers(values: Values) -> Losses:
     """The branches share the learning rate. The best one is the most sensitive, and its best rate depends on its momentum."""
     rate, shared = math.log10(values["lr"]), 0.5 * (values["dropout"] - 0.2) ** 2
     if values["optimizer"] == "sgd":
-        return (shared + 0.4 * (rate + 0.5 + 1.5 * values["momentum"]) ** 2 + 1.5 * (values["momentum"] - 0.85) ** 2,)
+        return (
+            shared
+            + 0.4 * (rate + 0.5 + 1.5 * values["momentum"]) ** 2
+            + 1.5 * (values["momentum"] - 0.85) ** 2,
+        )
     if values["optimizer"] == "adam":
-        return (shared + 0.1 + 0.06 * (rate + 3.3) ** 2 + 0.2 * (values["beta"] - 0.9) ** 2 + 0.002 * (math.log10(values["epsilon"]) + 8) ** 2,)
+        return (
+            shared
+            + 0.1
+            + 0.06 * (rate + 3.3) ** 2
+            + 0.2 * (values["beta"] - 0.9) ** 2
+            + 0.002 * (math.log10(values["epsilon"]) + 8) ** 2,
+        )
     return (shared + 0.2 + 0.1 * (rate + 3.5) ** 2,)
 
 
 def tree(values: Values) -> Losses:
     """The function of Jenatton et al.: Bayesian optimization with tree-structured dependencies, 2017."""
     if values["side"] == "left":
-        return (values["r8"] + (values["x4"] ** 2 + 0.1 if values["left"] == "a" else values["x5"] ** 2 + 0.2),)
+        return (
+            values["r8"] + (values["x4"] ** 2 + 0.1 if values["left"] == "a" else values["x5"] ** 2 + 0.2),
+        )
     return (values["r9"] + (values["x6"] ** 2 + 0.3 if values["right"] == "a" else values["x7"] ** 2 + 0.4),)
 
 
@@ -112,9 +128,13 @@ def support_vectors(values: Values) -> Losses:
     return (float(((model.predict(features[200:]) - targets[200:]) ** 2).mean()),)
 
 
-HARTMANN6 = in_box(hartmann(A6, P6), [(0, 1)] * 6, optimum=-3.32236801141551, fails=lambda values: values["x0"] > 2 / 3)
+HARTMANN6 = in_box(
+    hartmann(A6, P6), [(0, 1)] * 6, optimum=-3.32236801141551, fails=lambda values: values["x0"] > 2 / 3
+)
 PROBLEMS = {
-    "branin": in_box(branin, [(-5, 10), (0, 15)], optimum=0.397887357729738, fails=lambda values: values["x0"] > 5),
+    "branin": in_box(
+        branin, [(-5, 10), (0, 15)], optimum=0.397887357729738, fails=lambda values: values["x0"] > 5
+    ),
     "hartmann6": HARTMANN6,
     "mixed": Problem(
         {
@@ -155,7 +175,9 @@ PROBLEMS = {
             "alpha": when(logarithmic(1e-5, 10), model="linear"),
         },
         model_families,
-        fails=lambda values: values.get("gamma", 0) > 0.1 or values.get("features", 0) > 0.7 or values.get("alpha", 0) > 0.1,
+        fails=lambda values: (
+            values.get("gamma", 0) > 0.1 or values.get("features", 0) > 0.7 or values.get("alpha", 0) > 0.1
+        ),
     ),
     "optimizers": Problem(
         {

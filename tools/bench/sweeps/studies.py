@@ -27,8 +27,14 @@ class TroupeStudy:
 
     def __init__(self, program: str, searcher: str, problem: Problem, seed: int) -> None:
         metrics = [{"name": f"loss{i}"} for i in range(problem.objectives)]
-        sweep = {"metrics": metrics, "parameters": problem.parameters, "troupe": {"searcher": searcher, "seed": seed}}
-        self._process = subprocess.Popen([program, json.dumps(sweep)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        sweep = {
+            "metrics": metrics,
+            "parameters": problem.parameters,
+            "troupe": {"searcher": searcher, "seed": seed},
+        }
+        self._process = subprocess.Popen(
+            [program, json.dumps(sweep)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+        )
 
     def ask(self) -> tuple[int, Values] | None:
         print("0", file=self._process.stdin, flush=True)
@@ -52,14 +58,20 @@ class OptunaStudy:
         optuna.logging.set_verbosity(optuna.logging.ERROR)
         warnings.simplefilter("ignore")
         self._optuna: Any = optuna
-        self._study = optuna.create_study(sampler=getattr(optuna.samplers, sampler)(seed=seed), directions=["minimize"] * problem.objectives)
+        self._study = optuna.create_study(
+            sampler=getattr(optuna.samplers, sampler)(seed=seed), directions=["minimize"] * problem.objectives
+        )
         self._parameters = problem.parameters
 
     @staticmethod
     def _suggest(trial: Any, name: str, given: Mapping[str, Any]) -> Any:
         """Troupe knows that listed numbers are ordered, so Optuna gets their index as an integer."""
         if values := given.get("values"):
-            return trial.suggest_categorical(name, values) if isinstance(values[0], str) else values[trial.suggest_int(name, 0, len(values) - 1)]
+            return (
+                trial.suggest_categorical(name, values)
+                if isinstance(values[0], str)
+                else values[trial.suggest_int(name, 0, len(values) - 1)]
+            )
         if given["distribution"] == "int_uniform":
             return trial.suggest_int(name, given["min"], given["max"])
         return trial.suggest_float(name, given["min"], given["max"], log=given["distribution"] != "uniform")
@@ -73,13 +85,17 @@ class OptunaStudy:
         return trial.number, values
 
     def tell(self, number: int, losses: Losses | None) -> None:
-        self._study.tell(number, losses and list(losses), None if losses else self._optuna.trial.TrialState.FAIL)
+        self._study.tell(
+            number, losses and list(losses), None if losses else self._optuna.trial.TrialState.FAIL
+        )
 
     def close(self) -> None:
         pass
 
 
-def search(study: Study, problem: Problem, seed: int, trials: int, workers: int = 1, has_failures: bool = False) -> float:
+def search(
+    study: Study, problem: Problem, seed: int, trials: int, workers: int = 1, has_failures: bool = False
+) -> float:
     """Returns the true loss of the trial that reported the lowest, or the negative hypervolume of two objectives."""
     generator = random.Random(seed)
     running: list[tuple[float, int, Values]] = []

@@ -54,9 +54,13 @@ class Dependencies:
                 continue
             text = (top / name).read_text(errors="replace")
             if not name.endswith(".py"):
-                self.uses[name] = {path for header in INCLUDE.findall(text) for path in candidates(name, header)} & files
+                self.uses[name] = {
+                    path for header in INCLUDE.findall(text) for path in candidates(name, header)
+                } & files
             elif name.startswith("tests/"):
-                self.uses[name] = {path for module in imported_modules(text) for path in module_candidates(name, module)} & files
+                self.uses[name] = {
+                    path for module in imported_modules(text) for path in module_candidates(name, module)
+                } & files
         self.used_by: dict[str, set[str]] = {}
         for name, used in self.uses.items():
             for other in used:
@@ -71,7 +75,10 @@ class Dependencies:
 
 def candidates(includer: str, header: str) -> list[str]:
     header = re.sub(r"\.capnp\.h$", ".capnp", header)
-    return [os.path.normpath(os.path.join(directory, header)) for directory in (os.path.dirname(includer), *INCLUDE_DIRECTORIES)]
+    return [
+        os.path.normpath(os.path.join(directory, header))
+        for directory in (os.path.dirname(includer), *INCLUDE_DIRECTORIES)
+    ]
 
 
 def imported_modules(text: str) -> set[str]:
@@ -87,7 +94,11 @@ def imported_modules(text: str) -> set[str]:
 def module_candidates(importer: str, module: str) -> list[str]:
     """A test imports from its own directory, and from the directory tests."""
     path = module.replace(".", "/")
-    return [f"{directory}/{path}{suffix}" for directory in (os.path.dirname(importer), "tests") for suffix in (".py", "/__init__.py")]
+    return [
+        f"{directory}/{path}{suffix}"
+        for directory in (os.path.dirname(importer), "tests")
+        for suffix in (".py", "/__init__.py")
+    ]
 
 
 def reachable(edges: dict[str, set[str]], start: Iterable[str]) -> set[str]:

@@ -28,12 +28,17 @@ class Repository:
 
     def git(self, *words: str, **variables: str) -> str:
         environment = os.environ | variables
-        return subprocess.run(["git", *words], cwd=self.top, env=environment, stdout=subprocess.PIPE, text=True, check=True).stdout
+        return subprocess.run(
+            ["git", *words], cwd=self.top, env=environment, stdout=subprocess.PIPE, text=True, check=True
+        ).stdout
 
     def resolve(self, revision: str) -> str | None:
         """Returns the tree of a revision, or None if this clone lacks it."""
         command = ["git", "rev-parse", "--quiet", "--verify", "--end-of-options", f"{revision}^{{tree}}"]
-        return subprocess.run(command, cwd=self.top, capture_output=True, text=True, check=False).stdout.strip() or None
+        return (
+            subprocess.run(command, cwd=self.top, capture_output=True, text=True, check=False).stdout.strip()
+            or None
+        )
 
     def snapshot(self) -> str:
         """Returns a tree of the working directory, including uncommitted and untracked files."""
@@ -45,8 +50,12 @@ class Repository:
 
     def stamp(self) -> str:
         """Changes whenever a file that git does not ignore is written, even if its content is restored afterward."""
-        names = sorted(self.git("ls-files", "-z", "--cached", "--others", "--exclude-standard").split("\0")[:-1])
-        times = {name: os.lstat(self.top / name).st_mtime_ns for name in names if os.path.lexists(self.top / name)}
+        names = sorted(
+            self.git("ls-files", "-z", "--cached", "--others", "--exclude-standard").split("\0")[:-1]
+        )
+        times = {
+            name: os.lstat(self.top / name).st_mtime_ns for name in names if os.path.lexists(self.top / name)
+        }
         return hashlib.sha256(repr(times).encode()).hexdigest()
 
     def files(self, tree: str) -> set[str]:

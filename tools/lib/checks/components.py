@@ -7,10 +7,20 @@ that include or import the changed file, and the tests that run a program which 
 ALWAYS = frozenset({"lint"})
 
 # In CI, a change of the product also selects the components that use all of it, and a change of its foundations selects all.
-PRODUCT = ("core/", "gcs/", "runtime/", "actors/", *(f"tools/{name}/" for name in ("backends", "client", "config", "dashboard", "troupe")))
+PRODUCT = (
+    "core/",
+    "gcs/",
+    "runtime/",
+    "actors/",
+    *(f"tools/{name}/" for name in ("backends", "client", "config", "dashboard", "troupe")),
+)
 OF_THE_WHOLE_PRODUCT = frozenset({"compatibility", "guides", "package", "shipping"})
 # The tests of every component start, use and observe their clusters with these commands.
-COMMON_COMMANDS = ("tools/client/", "tools/config/", *(f"tools/troupe/{name}/" for name in ("cli", "cluster", "job", "observe", "queue")))
+COMMON_COMMANDS = (
+    "tools/client/",
+    "tools/config/",
+    *(f"tools/troupe/{name}/" for name in ("cli", "cluster", "job", "observe", "queue")),
+)
 FOUNDATIONS = ("core/", "gcs/", "runtime/", "actors/api/", *COMMON_COMMANDS)
 
 # The longest matching prefix of a path decides. A rule without components means that no test depends on the file's behavior,

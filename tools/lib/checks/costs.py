@@ -43,8 +43,14 @@ def write_costs(path: Path, costs: dict[str, Cost], heading: str = "") -> None:
 
 def write_durations(path: Path, costs: dict[str, Cost]) -> None:
     long_tests = {name: cost for name, cost in costs.items() if cost.wall_seconds >= LONG_TEST_SECONDS}
-    rounded = {name: Cost(round(cost.cpu_seconds), round(cost.wall_seconds)) for name, cost in long_tests.items()}
-    write_costs(path, rounded, "# CPU and wall seconds, by which a run schedules its tests. `tools/test --record-budget` writes this file.\n")
+    rounded = {
+        name: Cost(round(cost.cpu_seconds), round(cost.wall_seconds)) for name, cost in long_tests.items()
+    }
+    write_costs(
+        path,
+        rounded,
+        "# CPU and wall seconds, by which a run schedules its tests. `tools/test --record-budget` writes this file.\n",
+    )
 
 
 def totals_by_component(tests: list[Test], costs: dict[str, Cost]) -> dict[str, float]:
@@ -62,8 +68,13 @@ def describe_costs(tests: list[Test], costs: dict[str, Cost], count: int = 10) -
     for component, seconds in sorted(totals.items(), key=lambda item: -item[1]):
         lines.append(f"{seconds:8.1f} s {seconds / (whole or 1):6.1%}  {component}")
     lines.append("== most expensive tests (CPU time, wall time)")
-    names = sorted((test.name for test in tests if test.name in costs), key=lambda name: -costs[name].cpu_seconds)
-    return lines + [f"{costs[name].cpu_seconds:8.1f} s {costs[name].wall_seconds:7.1f} s  {name}" for name in names[:count]]
+    names = sorted(
+        (test.name for test in tests if test.name in costs), key=lambda name: -costs[name].cpu_seconds
+    )
+    return lines + [
+        f"{costs[name].cpu_seconds:8.1f} s {costs[name].wall_seconds:7.1f} s  {name}"
+        for name in names[:count]
+    ]
 
 
 def read_budget(path: Path) -> dict[str, float]:
@@ -73,7 +84,10 @@ def read_budget(path: Path) -> dict[str, float]:
 def write_budget(path: Path, totals: dict[str, float]) -> None:
     heading = "# Each component's share of the CPU time of `tools/test`. `tools/test --record-budget` writes this file.\n"
     whole = sum(totals.values())
-    path.write_text(heading + "".join(f"{component}\t{seconds / whole:.2%}\n" for component, seconds in sorted(totals.items())))
+    path.write_text(
+        heading
+        + "".join(f"{component}\t{seconds / whole:.2%}\n" for component, seconds in sorted(totals.items()))
+    )
 
 
 def budget_warnings(totals: dict[str, float], budget: dict[str, float]) -> list[str]:
@@ -81,7 +95,11 @@ def budget_warnings(totals: dict[str, float], budget: dict[str, float]) -> list[
 
     A component that grows also enlarges the whole, which would hide part of its growth. Each component's time and share
     therefore predict a whole, and the median of these predictions stands for the unchanged tier on this machine."""
-    predictions = [seconds / budget[component] for component, seconds in totals.items() if budget.get(component, 0) >= NOISE_SHARE]
+    predictions = [
+        seconds / budget[component]
+        for component, seconds in totals.items()
+        if budget.get(component, 0) >= NOISE_SHARE
+    ]
     whole = statistics.median(predictions or [sum(totals.values())])
     warnings = []
     for component, seconds in sorted(totals.items()):
@@ -89,5 +107,7 @@ def budget_warnings(totals: dict[str, float], budget: dict[str, float]) -> list[
         if component not in budget:
             warnings.append(f"{component} used {seconds:.0f} CPU seconds, and has no share in {BUDGET}")
         elif seconds > ALLOWED_GROWTH * expected and seconds - expected > NOISE_SHARE * whole:
-            warnings.append(f"{component} used {seconds:.0f} CPU seconds, but its share of {budget[component]:.1%} in {BUDGET} is {expected:.0f}")
+            warnings.append(
+                f"{component} used {seconds:.0f} CPU seconds, but its share of {budget[component]:.1%} in {BUDGET} is {expected:.0f}"
+            )
     return warnings

@@ -48,7 +48,12 @@ def build_plugin() -> Path:
         CACHE.mkdir(parents=True, exist_ok=True)
         command = ["c++", *plugin_flags(), "-shared", "-o", f"{plugin}.partial", str(TOP / PLUGIN)]
         script = f'[ -e "{plugin}" ] || {{ "$@" && mv "{plugin}.partial" "{plugin}"; }}'
-        if subprocess.run(["flock", "--wait", "600", f"{plugin}.lock", "sh", "-c", script, "sh", *command], check=False).returncode != 0:
+        if (
+            subprocess.run(
+                ["flock", "--wait", "600", f"{plugin}.lock", "sh", "-c", script, "sh", *command], check=False
+            ).returncode
+            != 0
+        ):
             sys.exit(f"lint: cannot build {PLUGIN}; install libclang-22-dev and llvm-22-dev")
     return plugin
 
@@ -64,7 +69,9 @@ def clang_flags(unit: Unit) -> list[str]:
     for flag in unit.flags:
         if flag.endswith("cmake_pch.hxx"):
             kept.pop()  # -include
-        elif flag not in ("-fpch-preprocess", "-Winvalid-pch") and not flag.startswith(("--param", "-fno-", "-munroll-")):
+        elif flag not in ("-fpch-preprocess", "-Winvalid-pch") and not flag.startswith(
+            ("--param", "-fno-", "-munroll-")
+        ):
             kept.append(flag)
     return kept
 
@@ -74,11 +81,24 @@ def foreign_names(batch: Path, flags: Sequence[str], directory: Path) -> str:
 
     The build decides whether the code is valid. clang rejects a few expressions that g++ accepts, and continues after them."""
     # clang-tidy requires a check. This one reports nothing, because the sources are not the main file.
-    command = [CLANG_TIDY, "--quiet", "--checks=-*,modernize-use-nullptr", f"--load={build_plugin()}", str(batch)]
+    command = [
+        CLANG_TIDY,
+        "--quiet",
+        "--checks=-*,modernize-use-nullptr",
+        f"--load={build_plugin()}",
+        str(batch),
+    ]
     with tempfile.TemporaryDirectory() as scratch:
         report = Path(scratch, "report")
         environment = {**os.environ, "TROUPE_FOREIGN_NAMES": str(report)}
-        done = subprocess.run([*command, "--", *flags, "-ferror-limit=0"], cwd=directory, env=environment, capture_output=True, text=True, check=False)
+        done = subprocess.run(
+            [*command, "--", *flags, "-ferror-limit=0"],
+            cwd=directory,
+            env=environment,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
         if report.exists() and done.returncode >= 0:
             return report.read_text()
     return f"{done.stdout}{done.stderr}{batch}: error: clang-tidy did not parse the whole batch (exit status {done.returncode})\n"
@@ -100,7 +120,9 @@ def regrouped_targets(old: str, new: str) -> set[str]:
     def batches_of(target: str, text: str) -> list[list[str]]:
         return [words.split() for name, words in BATCH.findall(text) if name == target]
 
-    targets = {target for target, _ in BATCH.findall(old + new) if batches_of(target, old) != batches_of(target, new)}
+    targets = {
+        target for target, _ in BATCH.findall(old + new) if batches_of(target, old) != batches_of(target, new)
+    }
     return {re.sub(r"\$\{\w+\}", "*", target) for target in targets}
 
 
@@ -125,7 +147,11 @@ class CppLint:
     def run(self, command: list[str]) -> str:
         """Returns the findings."""
         done = subprocess.run(command, cwd=self.build, capture_output=True, text=True, check=False)
-        return "" if done.returncode == 0 else done.stdout + done.stderr or f"{command[0]} exited with {done.returncode}\n"
+        return (
+            ""
+            if done.returncode == 0
+            else done.stdout + done.stderr or f"{command[0]} exited with {done.returncode}\n"
+        )
 
     def run_all(self, title: str, check: Callable[[Item], str], items: list[Item]) -> bool:
         if items:
@@ -166,31 +192,52 @@ class CppLint:
     def can_compile_alone(self, header: str) -> bool:
         has_cuda = self.has_target("emulated_cuda")
         used = self.dependencies.with_dependencies([header])
-        needs_cuda = any("/cuda/" in name or name.startswith(("tests/gpu/", "tools/gpu_emulator/")) for name in used)
+        needs_cuda = any(
+            "/cuda/" in name or name.startswith(("tests/gpu/", "tools/gpu_emulator/")) for name in used
+        )
         if header.startswith("actors/python/") and not self.has_target("troupe_python"):
             return False
-        return not any("/torch/" in name or "/language_model/" in name for name in used) and (has_cuda or not needs_cuda)
+        return not any("/torch/" in name or "/language_model/" in name for name in used) and (
+            has_cuda or not needs_cuda
+        )
 
     def check_headers(self, changed: set[str]) -> bool:
         """Compiles the changed headers alone, and the public headers that include a changed one."""
-        public = {name for name in self.dependencies.with_dependents(changed) if name.startswith(PUBLIC_HEADERS)}
+        public = {
+            name for name in self.dependencies.with_dependents(changed) if name.startswith(PUBLIC_HEADERS)
+        }
         headers = sorted(name for name in self.files & (changed | public) if name.endswith(".h"))
         checked = list(filter(self.can_compile_alone, headers))
         if len(checked) < len(headers):
-            report_not_run(f"the check of {len(headers) - len(checked)} headers that need libtorch, CUDA or nanobind")
+            report_not_run(
+                f"the check of {len(headers) - len(checked)} headers that need libtorch, CUDA or nanobind"
+            )
         unit = self.header_unit
-        version = subprocess.run([unit.compiler, "--version"], capture_output=True, text=True, check=True).stdout
+        version = subprocess.run(
+            [unit.compiler, "--version"], capture_output=True, text=True, check=True
+        ).stdout
 
         def check(header: str) -> str:
             key = digest(["alone", version, header], self.dependencies.with_dependencies([header]))
-            return self.cached(key, lambda: self.run([unit.compiler, *unit.flags, "-fsyntax-only", str(self.header_source(header))]))
+            return self.cached(
+                key,
+                lambda: self.run(
+                    [unit.compiler, *unit.flags, "-fsyntax-only", str(self.header_source(header))]
+                ),
+            )
 
         return self.run_all("headers that must compile alone", check, checked)
 
     def check_batches(self, changed: set[str], regrouped: set[str]) -> bool:
         """Checks the batches whose files have changed, and those of the targets that match a pattern in `regrouped`."""
-        batches = [unit for unit in self.units if unit.is_batch and len(unit.sources) > 1 and not uses_libtorch(unit)]
-        targets = {target for pattern in regrouped for target in fnmatch.filter((unit.target for unit in batches), pattern)}
+        batches = [
+            unit for unit in self.units if unit.is_batch and len(unit.sources) > 1 and not uses_libtorch(unit)
+        ]
+        targets = {
+            target
+            for pattern in regrouped
+            for target in fnmatch.filter((unit.target for unit in batches), pattern)
+        }
         batches = [unit for unit in batches if unit.target in targets or changed.intersection(unit.sources)]
 
         def check(unit: Unit) -> str:
@@ -202,8 +249,12 @@ class CppLint:
 
     def tidy_marks(self, name: str) -> tuple[Path, Path]:
         """Returns the cache entries of a clean file: for its own text, and for that with its headers."""
-        own, whole = ([".clang-tidy", PLUGIN, *names] for names in ([name], self.dependencies.with_dependencies([name])))
-        return CACHE / digest(["tidy", self.version, name], own), CACHE / digest(["tidy with headers", self.version, name], whole)
+        own, whole = (
+            [".clang-tidy", PLUGIN, *names] for names in ([name], self.dependencies.with_dependencies([name]))
+        )
+        return CACHE / digest(["tidy", self.version, name], own), CACHE / digest(
+            ["tidy with headers", self.version, name], whole
+        )
 
     def is_tidy(self, name: str) -> bool:
         return self.tidy_marks(name)[self.thorough].exists()
@@ -215,11 +266,21 @@ class CppLint:
         sources = [self.header_source(name) if name.endswith(".h") else TOP / name for name in names]
         included = sorted(headers & self.dependencies.with_dependencies(names))
         marks = [mark for name in {*names, *included} for mark in self.tidy_marks(name)]
-        lines = [(f"{one}:{n}:", line) for one in sources for n, line in enumerate(relocatable_text(one).split("\n"), 1)]
+        lines = [
+            (f"{one}:{n}:", line)
+            for one in sources
+            for n, line in enumerate(relocatable_text(one).split("\n"), 1)
+        ]
         joined = self.scratch / f"{self.tidy_marks(names[0])[0].name}.cpp"
         joined.write_text("\n".join(line for _, line in lines))
         only = json.dumps([{"name": name} for name in [joined.name, *included]])
-        command = [CLANG_TIDY, "--quiet", f"--config-file={TOP}/.clang-tidy", "--header-filter=.*", f"--line-filter={only}"]
+        command = [
+            CLANG_TIDY,
+            "--quiet",
+            f"--config-file={TOP}/.clang-tidy",
+            "--header-filter=.*",
+            f"--line-filter={only}",
+        ]
         command += [f"--load={build_plugin()}", str(joined)]
         if len(sources) > 1:  # A namespace alias that two of the files declare would count as unused.
             command.append("--checks=-misc-unused-alias-decls")
@@ -227,7 +288,9 @@ class CppLint:
         findings = re.sub(re.escape(str(joined)) + r":(\d+):", lambda at: lines[int(at[1]) - 1][0], findings)
         joined.unlink()
         if names[0].startswith("tests/"):  # The preset `debug` compiles all other files without batches.
-            findings += "".join(self.run([unit.compiler, *unit.flags, "-fsyntax-only", str(one)]) for one in sources[1:])
+            findings += "".join(
+                self.run([unit.compiler, *unit.flags, "-fsyntax-only", str(one)]) for one in sources[1:]
+            )
         for mark in [] if findings else marks:
             mark.touch()
         return findings
@@ -245,7 +308,9 @@ class CppLint:
         is_clean = self.run_all("units for clang-tidy", lambda group: self.tidy(*group, headers), groups)
         headers -= self.dependencies.with_dependencies(name for _, own in groups for name in own)
         alone = sorted(filter(self.can_compile_alone, headers))
-        is_clean &= self.run_all("headers for clang-tidy", lambda name: self.tidy(self.header_unit, [name], {name}), alone)
+        is_clean &= self.run_all(
+            "headers for clang-tidy", lambda name: self.tidy(self.header_unit, [name], {name}), alone
+        )
         if skipped := sorted({name for name in waiting if name.endswith(".cpp")} | (headers - set(alone))):
             print("lint: clang-tidy skipped", *skipped)
             report_not_run(f"clang-tidy on {len(skipped)} files that use libtorch or are not in this build")

@@ -11,7 +11,9 @@ from typing import Any, Protocol
 
 from checks.suites import Test
 
-RESULT = re.compile(r"^ *\d+/\d+ Test +#(?P<number>\d+): (?P<name>.*?) \.*(?:(?P<passed> +Passed)|\*\*\*.*?) +[\d.]+ sec$")
+RESULT = re.compile(
+    r"^ *\d+/\d+ Test +#(?P<number>\d+): (?P<name>.*?) \.*(?:(?P<passed> +Passed)|\*\*\*.*?) +[\d.]+ sec$"
+)
 TICK_SECONDS = 5
 
 
@@ -35,7 +37,12 @@ def write_test_file(directory: Path, tests: list[Test], meter: list[str]) -> Non
     for test in tests:
         # ctest omits the command of a program that does not exist. The test then fails with the program's absence.
         command = [*meter, test.name, *(test.command or ["the program of this test has not been built"])]
-        properties = [word for name, value in test.properties.items() if name != "LABELS" for word in (name, quoted(value))]
+        properties = [
+            word
+            for name, value in test.properties.items()
+            if name != "LABELS"
+            for word in (name, quoted(value))
+        ]
         lines.append(f"add_test({quoted(test.name)} {' '.join(map(quoted, command))})\n")
         if properties:
             lines.append(f"set_tests_properties({quoted(test.name)} PROPERTIES {' '.join(properties)})\n")
@@ -56,13 +63,18 @@ def lines_and_ticks(descriptor: int) -> Iterator[bytes]:
         yield from (line + b"\n" for line in lines)
 
 
-def run_ctest(directory: Path, tests: list[Test], options: list[str], variables: dict[str, str], observer: Observer) -> bool:
+def run_ctest(
+    directory: Path, tests: list[Test], options: list[str], variables: dict[str, str], observer: Observer
+) -> bool:
     """Runs the file that `write_test_file` wrote for `tests`, and returns whether none failed.
 
     ctest's output goes to standard output and to ctest.log in `directory`."""
     command = ["ctest", "--test-dir", str(directory), "--output-on-failure", "--no-tests=error", *options]
     sys.stdout.flush()
-    with subprocess.Popen(command, stdout=subprocess.PIPE, env=os.environ | variables) as ctest, open(directory / "ctest.log", "wb") as log:
+    with (
+        subprocess.Popen(command, stdout=subprocess.PIPE, env=os.environ | variables) as ctest,
+        open(directory / "ctest.log", "wb") as log,
+    ):
         assert ctest.stdout is not None
         for line in lines_and_ticks(ctest.stdout.fileno()):
             if match := RESULT.match(line.decode(errors="replace")):

@@ -16,7 +16,11 @@ def is_python(name: str) -> bool:
     path = TOP / name
     if name.endswith(".py"):
         return True
-    return path.is_file() and "." not in path.name and path.read_bytes()[:64].startswith(b"#!/usr/bin/env python3")
+    return (
+        path.is_file()
+        and "." not in path.name
+        and path.read_bytes()[:64].startswith(b"#!/usr/bin/env python3")
+    )
 
 
 def run_ruff(command: str, *arguments: str) -> bool:
@@ -24,7 +28,12 @@ def run_ruff(command: str, *arguments: str) -> bool:
     if not tools.exists():
         install = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check"]
         subprocess.run([*install, "--target", str(tools), RUFF], check=True)
-    return subprocess.run([str(tools / "bin" / "ruff"), command, "--quiet", "--no-cache", *arguments], cwd=TOP, check=False).returncode == 0
+    return (
+        subprocess.run(
+            [str(tools / "bin" / "ruff"), command, "--quiet", "--no-cache", *arguments], cwd=TOP, check=False
+        ).returncode
+        == 0
+    )
 
 
 def run_mypy(scripts: list[str]) -> bool:

@@ -18,12 +18,19 @@ class Result:
 
 def read_results(junit: Path) -> list[Result]:
     cases = [case.attrib for case in ElementTree.parse(junit).iter("testcase")]
-    return [Result(case["name"], case["status"] in ("notrun", "disabled"), case["status"] == "fail") for case in cases]
+    return [
+        Result(case["name"], case["status"] in ("notrun", "disabled"), case["status"] == "fail")
+        for case in cases
+    ]
 
 
 def describe_skipped(results: list[Result]) -> list[str]:
     counts = collections.Counter(result.name.split(".")[0] for result in results if result.is_skipped)
-    return ["skipped tests: " + ", ".join(f"{count} in {suite}" for suite, count in sorted(counts.items()))] if counts else []
+    return (
+        ["skipped tests: " + ", ".join(f"{count} in {suite}" for suite, count in sorted(counts.items()))]
+        if counts
+        else []
+    )
 
 
 def describe_unselected(tests: Iterable[Test], results: list[Result]) -> list[str]:
@@ -39,7 +46,9 @@ def describe_unselected(tests: Iterable[Test], results: list[Result]) -> list[st
         else:
             omitted[test.component].append(test)
     partial = omitted.keys() & started
-    extended = {component for component in partial if all(EXTENDED in test.labels for test in omitted[component])}
+    extended = {
+        component for component in partial if all(EXTENDED in test.labels for test in omitted[component])
+    }
     parts = {
         "the tests of": omitted.keys() - started,
         "some tests of": partial - extended,

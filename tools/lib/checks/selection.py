@@ -46,14 +46,22 @@ class Filters:
         self.labels.append(f"^({'|'.join(sorted(labels))})$")
 
 
-def select_suites(suites: list[Suite], filters: Filters, names_of: Callable[[Suite], Iterable[str]]) -> list[Suite]:
-    return [suite for suite in suites if filters.accepts_labels(suite.labels) and any(map(filters.accepts_name, names_of(suite)))]
+def select_suites(
+    suites: list[Suite], filters: Filters, names_of: Callable[[Suite], Iterable[str]]
+) -> list[Suite]:
+    return [
+        suite
+        for suite in suites
+        if filters.accepts_labels(suite.labels) and any(map(filters.accepts_name, names_of(suite)))
+    ]
 
 
 def neighbors(path: str, units: list[Unit]) -> set[str]:
     """Returns the sources in the nearest directory that has any. They tell which programs a deleted source was part of."""
     sources = {name for unit in units for name in unit.sources}
-    groups = ({name for name in sources if name.startswith(f"{directory}/")} for directory in PurePath(path).parents)
+    groups = (
+        {name for name in sources if name.startswith(f"{directory}/")} for directory in PurePath(path).parents
+    )
     return next(filter(None, groups), sources)
 
 
@@ -70,16 +78,24 @@ def affected_components(affected: set[str], units: list[Unit], suites: list[Suit
             return {suite.labels[0] for suite in suites}
         components |= own
     # The rules cover the product, whose command nearly every test runs.
-    programs = affected_targets({path for path in affected if path.startswith(("tests/", "docs/", "examples/"))}, units)
+    programs = affected_targets(
+        {path for path in affected if path.startswith(("tests/", "docs/", "examples/"))}, units
+    )
     return components | {suite.labels[0] for suite in suites if programs.intersection(suite.needs)}
 
 
-def affected_files(changed: set[str], files: set[str], dependencies: Dependencies, units: list[Unit]) -> set[str]:
+def affected_files(
+    changed: set[str], files: set[str], dependencies: Dependencies, units: list[Unit]
+) -> set[str]:
     """Returns the changed files, those that include or import them, and the neighbors of deleted sources."""
-    return dependencies.with_dependents(changed).union(*(neighbors(name, units) for name in changed - files if name.endswith(".cpp")))
+    return dependencies.with_dependents(changed).union(
+        *(neighbors(name, units) for name in changed - files if name.endswith(".cpp"))
+    )
 
 
-def components_for_ci(changed: set[str], files: set[str], dependencies: Dependencies, units: list[Unit], suites: list[Suite]) -> set[str]:
+def components_for_ci(
+    changed: set[str], files: set[str], dependencies: Dependencies, units: list[Unit], suites: list[Suite]
+) -> set[str]:
     """Errs on the side of more components than `affected_components`, because nothing runs the tests that CI leaves out.
 
     A source of the product may change the behavior of anything that includes a header of its directory."""
@@ -88,5 +104,7 @@ def components_for_ci(changed: set[str], files: set[str], dependencies: Dependen
         return {suite.labels[0] for suite in suites}
     directories = {PurePath(name).parent for name in product if name.endswith(".cpp")}
     headers = {name for name in files if name.endswith(".h") and PurePath(name).parent in directories}
-    components = affected_components(affected_files(changed | headers, files, dependencies, units), units, suites)
+    components = affected_components(
+        affected_files(changed | headers, files, dependencies, units), units, suites
+    )
     return components | OF_THE_WHOLE_PRODUCT if product else components

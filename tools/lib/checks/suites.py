@@ -57,7 +57,9 @@ def read_suites(build: Path) -> list[Suite]:
     suites = []
     for line in (build / "tests.tsv").read_text().splitlines():
         name, labels, needs, gtest_filter = line.split("\t")
-        suites.append(Suite(name, tuple(labels.split(";")), tuple(filter(None, needs.split(";"))), gtest_filter))
+        suites.append(
+            Suite(name, tuple(labels.split(";")), tuple(filter(None, needs.split(";"))), gtest_filter)
+        )
     return suites
 
 
@@ -79,9 +81,14 @@ def read_tests(build: Path, suites: list[Suite]) -> dict[Suite, list[Test]]:
             owners = [suite for suite in programs if name == NOT_BUILT.format(suite.needs[0])]
         else:
             program, own_name = Path(command[0]).name, command[1].removeprefix("--gtest_filter=")
-            candidates = [suite for suite in programs if suite.needs[0] == program and name.startswith(suite.name)]
+            candidates = [
+                suite for suite in programs if suite.needs[0] == program and name.startswith(suite.name)
+            ]
             # A program may be registered twice, with and without a prefix.
-            owners = sorted((suite for suite in candidates if suite.has_gtest(own_name)), key=lambda suite: len(suite.name))[-1:]
+            owners = sorted(
+                (suite for suite in candidates if suite.has_gtest(own_name)),
+                key=lambda suite: len(suite.name),
+            )[-1:]
         properties = {one["name"]: one["value"] for one in entry.get("properties", [])}
         for suite in owners:
             if (test := Test(name, suite.labels, command, properties)) not in tests[suite]:
@@ -91,7 +98,9 @@ def read_tests(build: Path, suites: list[Suite]) -> dict[Suite, list[Test]]:
 
 def read_ctest_tests(build: Path) -> list[dict[str, Any]]:
     """Returns ctest's description of each test that it knows."""
-    listing = subprocess.run(["ctest", "--test-dir", str(build), "--show-only=json-v1"], stdout=subprocess.PIPE, check=True).stdout
+    listing = subprocess.run(
+        ["ctest", "--test-dir", str(build), "--show-only=json-v1"], stdout=subprocess.PIPE, check=True
+    ).stdout
     return list(json.loads(listing[listing.index(b"{") :])["tests"])
 
 

@@ -51,7 +51,9 @@ class Plan:
 class Watcher:
     """Shows the progress of a run, and keeps the record of a long check for as long as no file changes."""
 
-    def __init__(self, plan: Plan, record: PassedTests | None, durations: dict[str, float], earlier: int, parallel: int) -> None:
+    def __init__(
+        self, plan: Plan, record: PassedTests | None, durations: dict[str, float], earlier: int, parallel: int
+    ) -> None:
         self.plan, self.record, self.earlier, self.parallel = plan, record, earlier, parallel
         self.waiting, self.count, self.whole = dict(durations), len(durations), sum(durations.values())
         self.passed = 0
@@ -77,7 +79,10 @@ class Watcher:
 
     def check_tree(self) -> None:
         if self.record and self.record.is_recording and self.plan.have_files_changed():
-            print("== files have changed since this run began, so the next run starts from the beginning", flush=True)
+            print(
+                "== files have changed since this run began, so the next run starts from the beginning",
+                flush=True,
+            )
             self.record.discard()
 
 
@@ -85,10 +90,20 @@ def open_record(plan: Plan, build: Path) -> PassedTests | None:
     if plan.have_files_changed():
         print("== this run neither reuses nor records results, because files were changed during the build")
         return None
-    settings = {name: value for name, value in os.environ.items() if name.startswith("TROUPE_") or name.endswith("SAN_OPTIONS")}
-    record = PassedTests(build / PASSED_TESTS, plan.tree, {name: settings[name] for name in settings.keys() - NEUTRAL_VARIABLES})
+    settings = {
+        name: value
+        for name, value in os.environ.items()
+        if name.startswith("TROUPE_") or name.endswith("SAN_OPTIONS")
+    }
+    record = PassedTests(
+        build / PASSED_TESTS,
+        plan.tree,
+        {name: settings[name] for name in settings.keys() - NEUTRAL_VARIABLES},
+    )
     if record.earlier:
-        print(f"== continuing: {len(record.earlier)} tests have passed with these files; delete {record.path} to run them again")
+        print(
+            f"== continuing: {len(record.earlier)} tests have passed with these files; delete {record.path} to run them again"
+        )
     elif record.is_outdated:
         print("== starting from the beginning, because files or settings have changed since the last run")
     if not record.earlier:
@@ -103,12 +118,16 @@ def left_out_file(build: Path, scratch: Path, record: PassedTests | None) -> Pat
     return path
 
 
-def execute(plan: Plan, tests: list[Test], build: Path, scratch: Path, record: PassedTests | None) -> tuple[bool, list[Result]]:
+def execute(
+    plan: Plan, tests: list[Test], build: Path, scratch: Path, record: PassedTests | None
+) -> tuple[bool, list[Result]]:
     """Returns whether ctest succeeded, and its results."""
     cpus = int(os.environ["TROUPE_JOBS"])
     recorded = costs.read_costs(TOP / costs.DURATIONS)
     known = recorded | costs.read_costs(build / costs.MEASURED)
-    costs.write_costs(build / costs.MEASURED, costs.read_costs(build / costs.MEASURED))  # This drops the outdated lines.
+    costs.write_costs(
+        build / costs.MEASURED, costs.read_costs(build / costs.MEASURED)
+    )  # This drops the outdated lines.
     if not {"-j", "--parallel"}.intersection(plan.ctest_options):
         tests = [scheduled(test, recorded, known, is_optimized=build.name == "release") for test in tests]
     write_test_file(scratch, tests, [str(build / "bin" / METER), str(build / costs.MEASURED)])
@@ -116,7 +135,9 @@ def execute(plan: Plan, tests: list[Test], build: Path, scratch: Path, record: P
     watcher = Watcher(plan, record, durations, len(record.earlier) if record else 0, 2 * cpus)
     junit = scratch / "results.xml"
     options = ["-j", str(cpus * SLOTS_PER_CPU), "--output-junit", str(junit), *plan.ctest_options]
-    succeeded = run_ctest(scratch, tests, options, {"TROUPE_NOT_RUN": str(left_out_file(build, scratch, record))}, watcher)
+    succeeded = run_ctest(
+        scratch, tests, options, {"TROUPE_NOT_RUN": str(left_out_file(build, scratch, record))}, watcher
+    )
     watcher.check_tree()
     if not junit.exists():
         sys.exit("test: ctest ended without results")
@@ -136,7 +157,9 @@ def report_costs(plan: Plan, tests: list[Test], build: Path, record_budget: bool
         print(f"== wrote {costs.BUDGET} and {costs.DURATIONS}")
     elif plan.tier == "quick" and plan.is_whole and build.name == "release":
         for warning in costs.budget_warnings(totals, costs.read_budget(TOP / costs.BUDGET)):
-            print(f"== warning: {warning}; move tests to the extended tier, or accept the growth with --record-budget")
+            print(
+                f"== warning: {warning}; move tests to the extended tier, or accept the growth with --record-budget"
+            )
 
 
 def run_tests(plan: Plan, build: Path, scratch: Path, record_budget: bool) -> bool:
@@ -154,7 +177,9 @@ def run_tests(plan: Plan, build: Path, scratch: Path, record_budget: bool) -> bo
     (build / LAST_FAILED).write_text("".join(f"{result.name}\n" for result in results if result.has_failed))
     results += [Result(name) for name in earlier]
     finished = {result.name for result in results}
-    report_costs(plan, [test for test in selected if test.name in finished], build, record_budget and succeeded)
+    report_costs(
+        plan, [test for test in selected if test.name in finished], build, record_budget and succeeded
+    )
     left_out = dict.fromkeys(left_out_file(build, scratch, record).read_text().splitlines())
     for part in [*describe_unselected(every_test, results), *describe_skipped(results), *left_out]:
         report_not_run(part)
@@ -163,7 +188,9 @@ def run_tests(plan: Plan, build: Path, scratch: Path, record_budget: bool) -> bo
         sys.exit("test: no test ran, because the selected tests were skipped or no longer exist")
     skipped = {result.name for result in results if result.is_skipped}
     if any(test.component == ECOSYSTEM and test.name in skipped for test in selected):
-        print("== the ecosystem tests were skipped, because PyPI is unreachable; the same command continues with them")
+        print(
+            "== the ecosystem tests were skipped, because PyPI is unreachable; the same command continues with them"
+        )
         (scratch / INCOMPLETE).touch()
     elif succeeded and record:
         record.discard()

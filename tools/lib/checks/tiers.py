@@ -19,12 +19,27 @@ from checks import TOP, report_not_run
 from checks.build_graph import Dependencies, Unit, read_units
 from checks.changes import LAST_PASSED, LINTED_COMMIT, QUICK_PASSED, VERIFIED_COMMIT, Repository
 from checks.proofs import proof_tests
-from checks.selection import Filters, affected_components, affected_files, affected_targets, components_for_ci, select_suites
+from checks.selection import (
+    Filters,
+    affected_components,
+    affected_files,
+    affected_targets,
+    components_for_ci,
+    select_suites,
+)
 from checks.suites import NOT_BUILT, Suite, gtest_names, read_suites, read_tests
 from checks.test_run import LAST_FAILED, METER, Plan, run_tests
 
 # The options that are passed to ctest unchanged. ctest ignores the words that it does not know, so all others are refused.
-CTEST_FLAGS = ("-V", "--verbose", "-VV", "--progress", "--schedule-random", "--stop-on-failure", "--rerun-failed")
+CTEST_FLAGS = (
+    "-V",
+    "--verbose",
+    "-VV",
+    "--progress",
+    "--schedule-random",
+    "--stop-on-failure",
+    "--rerun-failed",
+)
 CTEST_VALUES = ("-j", "--parallel", "--timeout", "--repeat", "--repeat-until-fail")
 
 
@@ -42,16 +57,24 @@ def with_value(option: str, value: str) -> list[str]:
 
 def parse_filters(words: list[str]) -> tuple[Filters, list[str]]:
     """Returns the filters among the options of ctest, and the other options."""
-    parser = argparse.ArgumentParser("tools/test", usage="tools/test --help", add_help=False, allow_abbrev=False)
+    parser = argparse.ArgumentParser(
+        "tools/test", usage="tools/test --help", add_help=False, allow_abbrev=False
+    )
     parser.add_argument("-R", "--tests-regex", dest="name", type=regular_expression)
     parser.add_argument("-E", "--exclude-regex", dest="excluded_name", type=regular_expression)
-    parser.add_argument("-L", "--label-regex", dest="labels", type=regular_expression, action="append", default=[])
-    parser.add_argument("-LE", "--label-exclude", dest="excluded_labels", type=regular_expression, action="append", default=[])
+    parser.add_argument(
+        "-L", "--label-regex", dest="labels", type=regular_expression, action="append", default=[]
+    )
+    parser.add_argument(
+        "-LE", "--label-exclude", dest="excluded_labels", type=regular_expression, action="append", default=[]
+    )
     parser.set_defaults(others=[])
     for flag in CTEST_FLAGS:
         parser.add_argument(flag, dest="others", action="append_const", const=[flag])
     for option in CTEST_VALUES:
-        parser.add_argument(option, dest="others", action="append", type=functools.partial(with_value, option))
+        parser.add_argument(
+            option, dest="others", action="append", type=functools.partial(with_value, option)
+        )
     known = vars(parser.parse_args(words))
     others = [word for group in known.pop("others") for word in group]
     return Filters(**known), others
@@ -65,13 +88,18 @@ class TestNames:
 
     @functools.cached_property
     def listed(self) -> dict[Suite, set[str]]:
-        return {suite: {test.name for test in tests} for suite, tests in read_tests(self.build, read_suites(self.build)).items()}
+        return {
+            suite: {test.name for test in tests}
+            for suite, tests in read_tests(self.build, read_suites(self.build)).items()
+        }
 
     def __call__(self, suite: Suite) -> set[str]:
         if not suite.is_gtest:
             return {suite.name}
         program = suite.needs[0]
-        text = "".join((TOP / name).read_text() for unit in self.units if unit.target == program for name in unit.sources)
+        text = "".join(
+            (TOP / name).read_text() for unit in self.units if unit.target == program for name in unit.sources
+        )
         defined = {suite.name + name for name in gtest_names(text) if suite.has_gtest(name)}
         return self.listed[suite] | defined | {NOT_BUILT.format(program)}
 
@@ -85,11 +113,15 @@ def failed_tests(build: Path) -> Filters:
     if not names:
         sys.exit("test: --rerun-failed found no failed test in this build directory")
     if proofs := sorted({test.name for test in proof_tests(build)}.intersection(names)):
-        sys.exit(f"test: --rerun-failed cannot run {', '.join(proofs)}; repeat --all, which skips the tests that have passed")
+        sys.exit(
+            f"test: --rerun-failed cannot run {', '.join(proofs)}; repeat --all, which skips the tests that have passed"
+        )
     return Filters(f"^({'|'.join(map(re.escape, names))})$")
 
 
-def scope_of_changes(options: argparse.Namespace, tree: str, units: list[Unit], suites: list[Suite]) -> tuple[set[str], set[str]]:
+def scope_of_changes(
+    options: argparse.Namespace, tree: str, units: list[Unit], suites: list[Suite]
+) -> tuple[set[str], set[str]]:
     """Returns the components and the targets that the changes affect, and writes the options of the linters."""
     repository = Repository(TOP)
     if options.since:
@@ -98,19 +130,27 @@ def scope_of_changes(options: argparse.Namespace, tree: str, units: list[Unit], 
             sys.exit(f"test: --since must name a commit of this clone, got {base!r}")
     elif options.tier == "remaining":
         base = repository.verified_commit()
-        description = f"the verified commit {base[:8]}" if base else "the first commit, because this clone lacks the verified one"
+        description = (
+            f"the verified commit {base[:8]}"
+            if base
+            else "the first commit, because this clone lacks the verified one"
+        )
     else:
         base, description = repository.base_of_changes(options.build)
     changed, files = repository.changed(base, tree), repository.files(tree)
     if not changed and options.tier == "changed":
-        sys.exit(f"test: nothing was tested, because no file has changed since {description}; use --since COMMIT or omit --changed")
+        sys.exit(
+            f"test: nothing was tested, because no file has changed since {description}; use --since COMMIT or omit --changed"
+        )
     dependencies = Dependencies(TOP, files | changed)
     affected = affected_files(changed, files, dependencies, units)
     if options.tier == "remaining":
         components = components_for_ci(changed, files, dependencies, units, suites)
     else:
         components = affected_components(affected, units, suites)
-    print(f"== files changed since {description}: {len(changed)}; components: {', '.join(sorted(components))}")
+    print(
+        f"== files changed since {description}: {len(changed)}; components: {', '.join(sorted(components))}"
+    )
     lint_base = repository.linted_commit() if options.tier == "remaining" and not options.since else base
     write_lines(options.scratch / "lint_options", ["--since", lint_base] if lint_base else ["--all"])
     is_everything = components >= {suite.labels[0] for suite in suites}
@@ -121,7 +161,9 @@ def plan(options: argparse.Namespace, words: list[str]) -> None:
     filters, others = parse_filters(words)
     if "--rerun-failed" in others:
         if filters != Filters() or options.tier not in ("quick", "full"):
-            sys.exit("test: --rerun-failed cannot be combined with --changed, --remaining, --all, -R, -E, -L or -LE")
+            sys.exit(
+                "test: --rerun-failed cannot be combined with --changed, --remaining, --all, -R, -E, -L or -LE"
+            )
         others.remove("--rerun-failed")
         filters = failed_tests(options.build)
     is_filtered = filters != Filters()
@@ -143,7 +185,9 @@ def plan(options: argparse.Namespace, words: list[str]) -> None:
     targets.update([METER], *(suite.needs for suite in selected))
     write_lines(options.scratch / "targets", ["all"] if "all" in targets else sorted(targets))
     write_lines(options.scratch / "is_whole", ["yes" if is_whole else "no"])
-    (options.scratch / "plan").write_text(json.dumps(dataclasses.asdict(Plan(options.tier, tree, stamp, is_whole, filters, others))))
+    (options.scratch / "plan").write_text(
+        json.dumps(dataclasses.asdict(Plan(options.tier, tree, stamp, is_whole, filters, others)))
+    )
 
 
 def read_plan(scratch: Path) -> Plan:
@@ -171,7 +215,9 @@ def passed(options: argparse.Namespace) -> None:
 
 def main() -> None:
     signal.signal(signal.SIGINT, signal.SIG_DFL)
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
     parser.add_argument("step", choices=("plan", "run", "passed"))
     parser.add_argument("build", type=lambda text: Path(text).resolve())
     parser.add_argument("scratch", type=Path)
@@ -182,7 +228,9 @@ def main() -> None:
         plan(options, sys.argv[6:])
     elif options.step == "run":
         record_budget = sys.argv[6:] == ["--record-budget"]
-        sys.exit(0 if run_tests(read_plan(options.scratch), options.build, options.scratch, record_budget) else 1)
+        sys.exit(
+            0 if run_tests(read_plan(options.scratch), options.build, options.scratch, record_budget) else 1
+        )
     else:
         passed(options)
 

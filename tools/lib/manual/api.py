@@ -64,9 +64,21 @@ def public_headers() -> dict[str, str]:
 
 def run_doxygen(headers: list[str], directory: Path) -> Iterator[Element]:
     input_filter = f"'{sys.executable}' -S '{Path(__file__).with_name('header_filter.py')}'"
-    settings = SETTINGS | {"INPUT": " ".join(headers), "OUTPUT_DIRECTORY": f'"{directory}"', "INPUT_FILTER": f'"{input_filter}"'}
+    settings = SETTINGS | {
+        "INPUT": " ".join(headers),
+        "OUTPUT_DIRECTORY": f'"{directory}"',
+        "INPUT_FILTER": f'"{input_filter}"',
+    }
     configuration = "".join(f"{key} = {value}\n" for key, value in settings.items())
-    done = subprocess.run(["doxygen", "-"], input=configuration, cwd=TOP, capture_output=True, text=True, timeout=600, check=False)
+    done = subprocess.run(
+        ["doxygen", "-"],
+        input=configuration,
+        cwd=TOP,
+        capture_output=True,
+        text=True,
+        timeout=600,
+        check=False,
+    )
     if done.returncode != 0 or done.stderr:
         raise ManualError(f"Doxygen has reported:\n{done.stderr}")
     for path in sorted((directory / "xml").glob("*.xml")):
@@ -87,44 +99,72 @@ def comment_as_markdown(comment: str, language: str = "cpp") -> str:
 
 def prose(text: str) -> str:
     parts = re.split(r"(`[^`]+`|docs/[\w/-]+\.md)", text)
-    return "".join(escape(part) if index % 2 == 0 else part if part[0] == "`" else f"[{part}](/{part})" for index, part in enumerate(parts))
+    return "".join(
+        escape(part) if index % 2 == 0 else part if part[0] == "`" else f"[{part}](/{part})"
+        for index, part in enumerate(parts)
+    )
 
 
 def text_of(element: Element | None) -> str:
     text = "" if element is None else " ".join("".join(element.itertext()).split())
-    return re.sub(r" ([&*]+)( ?)", lambda match: match[1] + " ", text.replace("< ", "<").replace(" >", ">")).strip()
+    return re.sub(
+        r" ([&*]+)( ?)", lambda match: match[1] + " ", text.replace("< ", "<").replace(" >", ">")
+    ).strip()
 
 
 def comment_of(element: Element) -> str:
-    return comment_as_markdown("\n\n".join(block.text or "" for block in element.iterfind("detaileddescription//verbatim")))
+    return comment_as_markdown(
+        "\n\n".join(block.text or "" for block in element.iterfind("detaileddescription//verbatim"))
+    )
 
 
 def template_of(element: Element) -> str:
-    parameters = [f"{text_of(one.find('type'))} {text_of(one.find('declname'))}".strip() for one in element.iterfind("templateparamlist/param")]
+    parameters = [
+        f"{text_of(one.find('type'))} {text_of(one.find('declname'))}".strip()
+        for one in element.iterfind("templateparamlist/param")
+    ]
     return f"template <{', '.join(parameters)}>\n" if parameters else ""
 
 
 def signature(member: Element) -> str:
     name, kind = text_of(member.find("name")), member.get("kind")
     if kind == "enum":
-        values = [(text_of(value.find("name")), text_of(value.find("detaileddescription"))) for value in member.iterfind("enumvalue")]
+        values = [
+            (text_of(value.find("name")), text_of(value.find("detaileddescription")))
+            for value in member.iterfind("enumvalue")
+        ]
         lines = (f"  {value},{f'  // {comment}' if comment else ''}\n" for value, comment in values)
         return f"enum {'class ' if member.get('strong') == 'yes' else ''}{name} {{\n{''.join(lines)}}};"
     if kind == "typedef":
         return f"{template_of(member)}using {name} = {text_of(member.find('type'))};"
-    qualifiers = [word for word in ("static", "explicit") if member.get(word) == "yes"] + (["virtual"] if "virtual" in member.get("virt", "").split("-") and member.get("virt") != "non-virtual" else [])
-    words = [*qualifiers, text_of(member.find("type")), name + text_of(member.find("argsstring")), text_of(member.find("initializer"))]
+    qualifiers = [word for word in ("static", "explicit") if member.get(word) == "yes"] + (
+        ["virtual"]
+        if "virtual" in member.get("virt", "").split("-") and member.get("virt") != "non-virtual"
+        else []
+    )
+    words = [
+        *qualifiers,
+        text_of(member.find("type")),
+        name + text_of(member.find("argsstring")),
+        text_of(member.find("initializer")),
+    ]
     return template_of(member) + " ".join(filter(None, words)) + ";"
 
 
 def location_of(element: Element) -> tuple[str, int]:
     location = element.find("location")
     assert location is not None
-    return location.get("declfile", location.get("file", "")), int(location.get("declline", location.get("line", "0")))
+    return location.get("declfile", location.get("file", "")), int(
+        location.get("declline", location.get("line", "0"))
+    )
 
 
 def public_members(compound: Element) -> list[Element]:
-    members = (one for one in compound.iterfind("sectiondef/memberdef") if one.get("prot") != "private" and one.get("kind") != "friend")
+    members = (
+        one
+        for one in compound.iterfind("sectiondef/memberdef")
+        if one.get("prot") != "private" and one.get("kind") != "friend"
+    )
     return sorted(members, key=location_of)
 
 
@@ -143,11 +183,23 @@ def declarations(compound: Element) -> Iterator[Declaration]:
         return
     if kind == "namespace":
         for member in public_members(compound):
-            yield Declaration(*location_of(member), f"{name}::{text_of(member.find('name'))}", *members_as_markdown([member]))
+            yield Declaration(
+                *location_of(member),
+                f"{name}::{text_of(member.find('name'))}",
+                *members_as_markdown([member]),
+            )
     elif kind in ("class", "struct", "concept"):
-        bases = [f"public {text_of(base)}" for base in compound.iterfind("basecompoundref") if base.get("prot") == "public"]
+        bases = [
+            f"public {text_of(base)}"
+            for base in compound.iterfind("basecompoundref")
+            if base.get("prot") == "public"
+        ]
         head = f"{template_of(compound)}{kind} {name.rpartition('::')[2] if '<' not in name else name}{' : ' if bases else ''}{', '.join(bases)};"
-        blocks = [code_block(head, "cpp"), comment_of(compound), *members_as_markdown(public_members(compound))]
+        blocks = [
+            code_block(head, "cpp"),
+            comment_of(compound),
+            *members_as_markdown(public_members(compound)),
+        ]
         yield Declaration(*location_of(compound), name, "\n\n".join(filter(None, blocks)))
 
 
@@ -162,7 +214,10 @@ def page(path: str, name: str, declared: list[Declaration]) -> str:
         sections[declaration.name.removeprefix("troupe::")].append(declaration.text)
     blocks = [f"# troupe/{escape(name)}", code_block(f"#include <troupe/{name}>", "cpp"), file_comment(path)]
     if not sections:  # The header only includes others.
-        blocks += [f"* [{escape(one)}](/actors/troupe/{one})" for one in re.findall(r'#include "troupe/(\w+\.h)"', (TOP / path).read_text())]
+        blocks += [
+            f"* [{escape(one)}](/actors/troupe/{one})"
+            for one in re.findall(r'#include "troupe/(\w+\.h)"', (TOP / path).read_text())
+        ]
     for title, texts in sections.items():
         blocks += [f"## {escape(title)}", *texts]
     return "\n\n".join(blocks) + "\n"
@@ -176,4 +231,7 @@ def reference(directory: Path) -> dict[str, str]:
     for compound in run_doxygen(sorted(owners), directory):
         for declaration in declarations(compound):
             declared[owners[declaration.file]].append(declaration)
-    return {name: page(path, name, declared[name]) for path, name in sorted(headers.items(), key=lambda item: item[1])}
+    return {
+        name: page(path, name, declared[name])
+        for path, name in sorted(headers.items(), key=lambda item: item[1])
+    }

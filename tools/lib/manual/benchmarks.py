@@ -35,8 +35,16 @@ ROWS = [
     Row("actor_async", "Calls to one actor, 1,000 in flight"),
     Row("actor_remote_sync", "Latency of a call to another host, without polling", "TCP round trip"),
     Row("actor_remote_async", "Calls to another host, 1,000 in flight"),
-    Row("actor_fanout", "One call to each of 1,000 light actors on 8 hosts, and all replies", "1,000 calls to one remote actor"),
-    Row("actor_fanout_shared", "The same with an argument of 64 KiB, stored with `put()`", "a copy in each call"),
+    Row(
+        "actor_fanout",
+        "One call to each of 1,000 light actors on 8 hosts, and all replies",
+        "1,000 calls to one remote actor",
+    ),
+    Row(
+        "actor_fanout_shared",
+        "The same with an argument of 64 KiB, stored with `put()`",
+        "a copy in each call",
+    ),
     Row("function_sync", "Latency of a remote function", "Unix socket round trip"),
     Row("function_async", "Remote functions, 1,000 in flight", "`actor_async`"),
     Row("python_sync", "Sequential calls to a Python actor", "Ray"),
@@ -55,7 +63,11 @@ ROWS = [
     Row("durable_keys", "Calls to 10,000 active keys in 4 partitions, 1,000 in flight", "`durable_async`"),
     Row("durable_activations", "Calls that create or load their key, 1,000 in flight"),
     Row("durable_transfer", "Transfers between two durable actors, 1,000 in flight", "`durable_async`"),
-    Row("durable_upgrade", "Longest call during an upgrade with 100 MB of state", "saving to a file and loading"),
+    Row(
+        "durable_upgrade",
+        "Longest call during an upgrade with 100 MB of state",
+        "saving to a file and loading",
+    ),
     Row("object_put", "Storing an 800 MB object", "memcpy"),
     Row("object_get", "Reading a 1 GiB object on its node"),
     Row("object_pull", "Fetching 1 GiB from another host", "TCP stream"),
@@ -105,7 +117,9 @@ TIMEOUT_SECONDS = 3600
 def measure(row: Row) -> Result:
     command = [str(TOP / "build/release/bin/troupe"), "bench", row.case, "--json", "--runs", str(row.runs)]
     environment = os.environ | ({"TROUPE_TLS": "1"} if row.uses_tls else {})
-    done = subprocess.run(command, env=environment, stdout=subprocess.PIPE, text=True, timeout=TIMEOUT_SECONDS, check=False)
+    done = subprocess.run(
+        command, env=environment, stdout=subprocess.PIPE, text=True, timeout=TIMEOUT_SECONDS, check=False
+    )
     if done.returncode != 0:
         raise ManualError(f"{row.name} exited with status {done.returncode}")
     return {**json.loads(done.stdout.splitlines()[-1]), "case": row.name}
@@ -139,7 +153,12 @@ def cells(row: Row, result: Result) -> list[str]:
     value = amount(result["value"], result["unit"])
     if not row.baseline:
         return [row.measures, value, "", ""]
-    return [row.measures, value, f"{amount(result['floor'], result['unit'])}, {row.baseline}", rounded(speedup(result), 2) + "×"]
+    return [
+        row.measures,
+        value,
+        f"{amount(result['floor'], result['unit'])}, {row.baseline}",
+        rounded(speedup(result), 2) + "×",
+    ]
 
 
 def table(rows: list[list[str]]) -> str:
@@ -166,11 +185,21 @@ def chart(speedups: dict[str, float]) -> str:
         y = 12 + step * index
         begin, end = sorted((x_of(1), x_of(value)))
         parts.append(f'<text x="{left - 10}" y="{y + 12}" text-anchor="end">{html.escape(name)}</text>')
-        parts.append(f'<rect x="{begin:.0f}" y="{y}" width="{max(end - begin, 1):.0f}" height="15" fill="{"#3f51b5" if value >= 1 else "#e08a1e"}"/>')
+        parts.append(
+            f'<rect x="{begin:.0f}" y="{y}" width="{max(end - begin, 1):.0f}" height="15" fill="{"#3f51b5" if value >= 1 else "#e08a1e"}"/>'
+        )
         parts.append(f'<text x="{end + 5:.0f}" y="{y + 12}">{rounded(value, 2)}×</text>')
-    parts.append(f'<text x="{left + width // 2}" y="{height - 10}" text-anchor="middle">Speed relative to the baseline (higher is better)</text>')
+    parts.append(
+        f'<text x="{left + width // 2}" y="{height - 10}" text-anchor="middle">Speed relative to the baseline (higher is better)</text>'
+    )
     size = f'width="{left + width + 50}" height="{height}" viewBox="0 0 {left + width + 50} {height}"'
-    return "\n".join([f'<svg xmlns="http://www.w3.org/2000/svg" {size} font-family="sans-serif" font-size="13" fill="#222">', *parts, "</svg>\n"])
+    return "\n".join(
+        [
+            f'<svg xmlns="http://www.w3.org/2000/svg" {size} font-family="sans-serif" font-size="13" fill="#222">',
+            *parts,
+            "</svg>\n",
+        ]
+    )
 
 
 def replace_figures(page: Path, text: str) -> None:
@@ -182,9 +211,15 @@ def write(results: dict[str, Result]) -> None:
     heading = ["Measures", "Troupe", "Baseline", "Relative speed"]
     rows = [[row.name.replace(row.case, f"`{row.case}`"), *cells(row, results[row.name])] for row in ROWS]
     machine = re.sub(r"(Linux \d+\.\d+).*", r"\1", results[ROWS[0].name]["machine"])
-    replace_figures(TOP / "docs/benchmarks.md", f"Machine: {machine}.\n\n{table([['Case', *heading], *rows])}")
-    (TOP / "docs/pictures/comparison.svg").write_text(chart({label: speedup(results[name]) for name, label in HEADLINES.items()}))
-    (TOP / "docs/pictures/benchmarks.svg").write_text(chart({row.name: speedup(results[row.name]) for row in ROWS if row.baseline}))
+    replace_figures(
+        TOP / "docs/benchmarks.md", f"Machine: {machine}.\n\n{table([['Case', *heading], *rows])}"
+    )
+    (TOP / "docs/pictures/comparison.svg").write_text(
+        chart({label: speedup(results[name]) for name, label in HEADLINES.items()})
+    )
+    (TOP / "docs/pictures/benchmarks.svg").write_text(
+        chart({row.name: speedup(results[row.name]) for row in ROWS if row.baseline})
+    )
 
 
 def main(action: str, path: Path) -> None:

@@ -20,7 +20,9 @@ def stamp(source: Path) -> str:
 
 def render() -> None:
     for source in sources():
-        svg = subprocess.run(["dot", "-Tsvg", *STYLE, source], stdout=subprocess.PIPE, text=True, check=True, timeout=60).stdout
+        svg = subprocess.run(
+            ["dot", "-Tsvg", *STYLE, source], stdout=subprocess.PIPE, text=True, check=True, timeout=60
+        ).stdout
         source.with_suffix(".svg").write_text(svg[svg.index("<svg") :] + stamp(source))
 
 
@@ -28,4 +30,6 @@ def check() -> None:
     for source in sources():
         svg = source.with_suffix(".svg")
         if not svg.exists() or not svg.read_text().endswith(stamp(source)):
-            raise ManualError(f"{svg.relative_to(TOP)} does not match {source.name}; run tools/docs --diagrams")
+            raise ManualError(
+                f"{svg.relative_to(TOP)} does not match {source.name}; run tools/docs --diagrams"
+            )

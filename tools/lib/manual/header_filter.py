@@ -20,7 +20,9 @@ def converted(lines: list[str]) -> Iterator[str]:
         elif is_comment[index]:
             opening = "" if is_comment[index - 1] else "/** \\verbatim"
             closing = "" if is_comment[index + 1] else " \\endverbatim */"
-            yield opening + line.lstrip().removeprefix("//").replace("*/", "* /").replace("/*", "/ *") + closing
+            yield (
+                opening + line.lstrip().removeprefix("//").replace("*/", "* /").replace("/*", "/ *") + closing
+            )
         elif (match := TRAILING_COMMENT.fullmatch(line)) and not line.endswith("\\"):
             yield f"{match[1]} /**< \\verbatim {match[2].replace('*/', '* /')} \\endverbatim */"
         else:
@@ -28,5 +30,7 @@ def converted(lines: list[str]) -> Iterator[str]:
 
 
 if __name__ == "__main__":
-    print("namespace std {}", end=" ")  # Doxygen warns about specializations in a namespace that it has not seen.
+    print(
+        "namespace std {}", end=" "
+    )  # Doxygen warns about specializations in a namespace that it has not seen.
     print(*converted(Path(sys.argv[1]).read_text().splitlines()), sep="\n")

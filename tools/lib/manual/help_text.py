@@ -15,13 +15,17 @@ class Help:
     description: str = ""
     usage: str = ""
     subcommands: dict[str, list[Entry]] = dataclasses.field(default_factory=dict)  # By heading.
-    arguments: list[Entry] = dataclasses.field(default_factory=list)  # Positionals and options, without --help.
+    arguments: list[Entry] = dataclasses.field(
+        default_factory=list
+    )  # Positionals and options, without --help.
     notes: list[str] = dataclasses.field(default_factory=list)
     examples: list[str] = dataclasses.field(default_factory=list)
 
 
 def output_of(troupe: str, *words: str) -> str:
-    return subprocess.run([troupe, *words], stdout=subprocess.PIPE, encoding="utf-8", check=True, timeout=60).stdout
+    return subprocess.run(
+        [troupe, *words], stdout=subprocess.PIPE, encoding="utf-8", check=True, timeout=60
+    ).stdout
 
 
 def entries(block: str) -> Iterator[Entry]:
@@ -29,7 +33,11 @@ def entries(block: str) -> Iterator[Entry]:
     column = DESCRIPTION_COLUMN
     for entry in re.split(r"\n(?= {1,12}\S)", block)[1:]:
         first, _, rest = entry.partition("\n")
-        name, text = (first[:column], f"{first[column:]} {rest}") if first[column - 2 : column] == "  " else (first, rest)
+        name, text = (
+            (first[:column], f"{first[column:]} {rest}")
+            if first[column - 2 : column] == "  "
+            else (first, rest)
+        )
         yield name.strip(), " ".join(text.split())
 
 
@@ -45,7 +53,10 @@ def parse(words: tuple[str, ...], text: str) -> Help:
         elif title == "Examples:":
             parsed.examples = [line.strip() for line in lines]
         elif has_read_options:
-            parsed.notes += [" ".join(note.split()) for note in re.split(r"(?<=[.:])\n|\n(?=\S+://|[A-Z][a-z]+ [a-z])", block)]
+            parsed.notes += [
+                " ".join(note.split())
+                for note in re.split(r"(?<=[.:])\n|\n(?=\S+://|[A-Z][a-z]+ [a-z])", block)
+            ]
         else:
             parsed.subcommands[title.removesuffix(":")] = list(entries(block))
     return parsed

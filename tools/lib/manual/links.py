@@ -30,5 +30,7 @@ def faults(site: Path) -> Iterator[str]:
             if parts.scheme or parts.netloc:
                 if tag != "a" and parts.scheme != "data":
                     yield f"{path.relative_to(site)} loads {url} from the network"
-            elif not exists(target) or (parts.fragment and unquote(parts.fragment) not in read(target).anchors):
+            elif not exists(target) or (
+                parts.fragment and unquote(parts.fragment) not in read(target).anchors
+            ):
                 yield f"{path.relative_to(site)}: the link to {url} is broken"

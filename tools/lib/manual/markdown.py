@@ -6,7 +6,9 @@ import textwrap
 from collections.abc import Callable
 
 CODE_OR_LINK = re.compile(r"(?ms)^ *```.*?^ *```|`[^`\n]+`|\]\((?P<target>[^)\s]+)\)")
-BOTH_LANGUAGES = re.compile(r"(?m)^(?P<cpp>(?:```cpp\n(?:(?!```).*\n)*```\n\n+)+)(?P<python>```python\n(?:(?!```).*\n)*```\n)")
+BOTH_LANGUAGES = re.compile(
+    r"(?m)^(?P<cpp>(?:```cpp\n(?:(?!```).*\n)*```\n\n+)+)(?P<python>```python\n(?:(?!```).*\n)*```\n)"
+)
 
 
 def escape(text: str) -> str:
@@ -18,7 +20,9 @@ def escape(text: str) -> str:
 
 def replace_links(text: str, replace: Callable[[str], str]) -> str:
     """Replaces the target of each link and image outside of code."""
-    return CODE_OR_LINK.sub(lambda match: f"]({replace(match['target'])})" if match["target"] else match[0], text)
+    return CODE_OR_LINK.sub(
+        lambda match: f"]({replace(match['target'])})" if match["target"] else match[0], text
+    )
 
 
 def code_block(text: str, language: str) -> str:
@@ -28,4 +32,9 @@ def code_block(text: str, language: str) -> str:
 
 def with_language_tabs(text: str) -> str:
     """Turns C++ blocks that a Python block follows directly into two tabs. The source stays plain Markdown."""
-    return BOTH_LANGUAGES.sub(lambda match: f'=== "C++"\n\n{textwrap.indent(match["cpp"], "    ")}=== "Python"\n\n{textwrap.indent(match["python"], "    ")}', text)
+    return BOTH_LANGUAGES.sub(
+        lambda match: (
+            f'=== "C++"\n\n{textwrap.indent(match["cpp"], "    ")}=== "Python"\n\n{textwrap.indent(match["python"], "    ")}'
+        ),
+        text,
+    )

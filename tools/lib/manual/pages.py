@@ -26,7 +26,10 @@ class Pages:
         self._generated = generated
         self._appended = appended
         self._headers = public_headers()
-        self._queue = [path.relative_to(TOP).as_posix() for path in sorted((TOP / "docs").rglob("*.md"))] + [*generated, "CONTRIBUTING.md"]
+        self._queue = [path.relative_to(TOP).as_posix() for path in sorted((TOP / "docs").rglob("*.md"))] + [
+            *generated,
+            "CONTRIBUTING.md",
+        ]
 
     def _resolve(self, path: str) -> str:
         if path in self._headers:
@@ -48,7 +51,11 @@ class Pages:
             raise ManualError(f"{page} links to {target}, which does not exist")
         if path not in self._queue:
             self._queue.append(path)
-        return posixpath.relpath(self.site_path(path), posixpath.dirname(self.site_path(page)) or ".") + separator + anchor
+        return (
+            posixpath.relpath(self.site_path(path), posixpath.dirname(self.site_path(page)) or ".")
+            + separator
+            + anchor
+        )
 
     def _content(self, path: str) -> bytes:
         source = TOP / path
@@ -58,7 +65,9 @@ class Pages:
             text = self._generated.get(path) or source.read_text() + self._appended.get(path, "")
             text = re.sub(r"(?ms)^<!--.*?-->$", "", text)  # These are for the tests of the guides.
             return with_language_tabs(replace_links(text, lambda target: self._link(path, target))).encode()
-        text = "\n".join(sorted(one.name for one in source.iterdir())) if source.is_dir() else source.read_text()
+        text = (
+            "\n".join(sorted(one.name for one in source.iterdir())) if source.is_dir() else source.read_text()
+        )
         return f"# {escape(path)}\n\n{code_block(text, LANGUAGES.get(source.suffix, 'text'))}\n".encode()
 
     def write(self, directory: Path) -> None:

@@ -68,12 +68,16 @@ def page_path(module: str) -> str:
 
 
 def source_of(node: ast.AST) -> str:
-    return re.sub(r"\b(_[a-z]+(\.[a-z]+)*\.(?=[A-Z])|builtins\.)", "", ast.unparse(node))  # Users do not know the private modules.
+    return re.sub(
+        r"\b(_[a-z]+(\.[a-z]+)*\.(?=[A-Z])|builtins\.)", "", ast.unparse(node)
+    )  # Users do not know the private modules.
 
 
 def parameters_of(function: Function, is_method: bool) -> list[str]:
     def described(parameter: ast.arg, default: ast.expr | None = None) -> str:
-        return source_of(parameter) + (f"{' = ' if parameter.annotation else '='}{source_of(default)}" if default else "")
+        return source_of(parameter) + (
+            f"{' = ' if parameter.annotation else '='}{source_of(default)}" if default else ""
+        )
 
     given = function.args
     positional = given.posonlyargs + given.args
@@ -90,27 +94,48 @@ def parameters_of(function: Function, is_method: bool) -> list[str]:
 
 def call_form(head: str, parameters: list[str], tail: str = "") -> str:
     line = f"{head}({', '.join(parameters)}){tail}"
-    return line if len(line) <= MAX_SIGNATURE_WIDTH else "\n".join([f"{head}(", *(f"    {one}," for one in parameters), f"){tail}"])
+    return (
+        line
+        if len(line) <= MAX_SIGNATURE_WIDTH
+        else "\n".join([f"{head}(", *(f"    {one}," for one in parameters), f"){tail}"])
+    )
 
 
 def decorators_of(node: Function | ast.ClassDef) -> set[str]:
-    return {ast.unparse(one.func if isinstance(one, ast.Call) else one).rpartition(".")[2] for one in node.decorator_list}
+    return {
+        ast.unparse(one.func if isinstance(one, ast.Call) else one).rpartition(".")[2]
+        for one in node.decorator_list
+    }
 
 
 def signature(function: Function, name: str, is_member: bool = False) -> str:
     decorators, result = decorators_of(function), source_of(function.returns) if function.returns else "Any"
     if decorators & {"property", "cached_property"}:
         return f"{name}: {result}"
-    head = "".join(f"@{one}\n" for one in sorted(decorators & {"classmethod", "staticmethod", "contextmanager"}))
+    head = "".join(
+        f"@{one}\n" for one in sorted(decorators & {"classmethod", "staticmethod", "contextmanager"})
+    )
     keyword = "async def" if isinstance(function, ast.AsyncFunctionDef) else "def"
-    return head + call_form(f"{keyword} {name}", parameters_of(function, is_member and "staticmethod" not in decorators), f" -> {result}")
+    return head + call_form(
+        f"{keyword} {name}",
+        parameters_of(function, is_member and "staticmethod" not in decorators),
+        f" -> {result}",
+    )
 
 
 def variable(definition: Definition) -> str:
     node = copy.copy(definition.node)
-    if isinstance(node, ast.AnnAssign) and isinstance(node.value, ast.Call) and ast.unparse(node.value.func).endswith("field"):
+    if (
+        isinstance(node, ast.AnnAssign)
+        and isinstance(node.value, ast.Call)
+        and ast.unparse(node.value.func).endswith("field")
+    ):
         settings = {keyword.arg: keyword.value for keyword in node.value.keywords}
-        node.value = ast.Call(settings["default_factory"], [], []) if "default_factory" in settings else settings.get("default")
+        node.value = (
+            ast.Call(settings["default_factory"], [], [])
+            if "default_factory" in settings
+            else settings.get("default")
+        )
     comment = definition.module.comment_after(definition.node)
     return source_of(node) + (f"  # {comment}" if comment else "")
 
@@ -132,14 +157,28 @@ class Reference:
     def __init__(self, package: Package) -> None:
         self._package = package
         self.undocumented: list[str] = []
-        self._exports = {module: dict(self._names_in(module)) for module in sorted(set(package.public_modules()) - SKIPPED_MODULES)}
+        self._exports = {
+            module: dict(self._names_in(module))
+            for module in sorted(set(package.public_modules()) - SKIPPED_MODULES)
+        }
         self._homes: dict[ast.stmt, tuple[str, str]] = {}
-        found = [(module, name, one.node) for module, names in self._exports.items() for name, one in names.items() if isinstance(one, Definition)]
-        for module, name, node in sorted(found, key=lambda item: (item[0].count("."), item[1] not in names_of(item[2]))):
+        found = [
+            (module, name, one.node)
+            for module, names in self._exports.items()
+            for name, one in names.items()
+            if isinstance(one, Definition)
+        ]
+        for module, name, node in sorted(
+            found, key=lambda item: (item[0].count("."), item[1] not in names_of(item[2]))
+        ):
             self._homes.setdefault(node, (module, name))
 
     def _names_in(self, module: str) -> Iterator[tuple[str, Definition | Module]]:
-        exported = [f"{module}.{name}" for name in self._package.exported_names(self._package.module(module)) if not is_omitted(module, name)]
+        exported = [
+            f"{module}.{name}"
+            for name in self._package.exported_names(self._package.module(module))
+            if not is_omitted(module, name)
+        ]
         for owner, _, name in (one.rpartition(".") for one in exported + RETURNED_CLASSES.get(module, [])):
             yield name, self._package.find(owner, name)
 
@@ -154,7 +193,10 @@ class Reference:
 
     def _in_order(self, module: str) -> list[str]:
         """Functions come before classes."""
-        return sorted((name for name, one in self._exports[module].items() if isinstance(one, Definition)), key=lambda name: (name[0].isupper(), name))
+        return sorted(
+            (name for name, one in self._exports[module].items() if isinstance(one, Definition)),
+            key=lambda name: (name[0].isupper(), name),
+        )
 
     def _anchor(self, module: str, name: str) -> str:
         """MkDocs numbers the headings that differ only in case, such as `deployment` and `Deployment`."""
@@ -164,30 +206,68 @@ class Reference:
     def _members(self, definition: Definition) -> dict[str, Definition]:
         """A class shows the members of the bases that the reference lacks."""
         assert isinstance(definition.node, ast.ClassDef)
-        members = {name: one for base in self._package.bases(definition) if base.node not in self._homes for name, one in self._members(base).items()}
+        members = {
+            name: one
+            for base in self._package.bases(definition)
+            if base.node not in self._homes
+            for name, one in self._members(base).items()
+        }
         for node in definition.node.body:
             if not (isinstance(node, ast.FunctionDef) and "setter" in decorators_of(node)):
-                members |= {name: Definition(definition.module, node) for name in names_of(node) if not is_omitted(definition.node.name, name)}
+                members |= {
+                    name: Definition(definition.module, node)
+                    for name in names_of(node)
+                    if not is_omitted(definition.node.name, name)
+                }
         return members
 
     def _inherited_names(self, definition: Definition) -> set[str]:
-        return {name for base in self._package.bases(definition) for name in (*self._members(base), *self._inherited_names(base))}
+        return {
+            name
+            for base in self._package.bases(definition)
+            for name in (*self._members(base), *self._inherited_names(base))
+        }
 
     def _class(self, definition: Definition, module: str, name: str) -> Iterator[str]:
         node, members = definition.node, self._members(definition)
         assert isinstance(node, ast.ClassDef)
         public = {key: one for key, one in members.items() if not key.startswith("_")}
-        constructor = members["__init__"].node if "__init__" in members and name not in WITHOUT_CONSTRUCTOR else None
-        head = call_form(f"class {name}", parameters_of(constructor, True)) if isinstance(constructor, ast.FunctionDef) else f"class {name}"
-        fields = dict.fromkeys(f"    {variable(one)}" for one in public.values() if any(assignments(one.node)))
-        yield code_block(("@dataclass\n" if "dataclass" in decorators_of(node) else "") + "\n".join([head + ":" * bool(fields), *fields]), "python")
+        constructor = (
+            members["__init__"].node if "__init__" in members and name not in WITHOUT_CONSTRUCTOR else None
+        )
+        head = (
+            call_form(f"class {name}", parameters_of(constructor, True))
+            if isinstance(constructor, ast.FunctionDef)
+            else f"class {name}"
+        )
+        fields = dict.fromkeys(
+            f"    {variable(one)}" for one in public.values() if any(assignments(one.node))
+        )
+        yield code_block(
+            ("@dataclass\n" if "dataclass" in decorators_of(node) else "")
+            + "\n".join([head + ":" * bool(fields), *fields]),
+            "python",
+        )
         yield self._docstring(node, f"{module}.{name}")
-        bases = [(self._package.evaluate(definition.module, one), source_of(one)) for one in node.bases if not source_of(one).startswith("Generic[")]
-        if named := [self._link(base.node) if isinstance(base, Definition) else f"`{text}`" for base, text in bases if not isinstance(base, Definition) or base.node in self._homes]:
+        bases = [
+            (self._package.evaluate(definition.module, one), source_of(one))
+            for one in node.bases
+            if not source_of(one).startswith("Generic[")
+        ]
+        if named := [
+            self._link(base.node) if isinstance(base, Definition) else f"`{text}`"
+            for base, text in bases
+            if not isinstance(base, Definition) or base.node in self._homes
+        ]:
             yield f"It derives from {' and '.join(named)}."
         inherited = self._inherited_names(definition)
         for key, member in public.items():
-            is_silent_override = key in inherited and member.node in node.body and isinstance(member.node, FUNCTIONS) and not docstring_of(member.node)
+            is_silent_override = (
+                key in inherited
+                and member.node in node.body
+                and isinstance(member.node, FUNCTIONS)
+                and not docstring_of(member.node)
+            )
             if isinstance(member.node, FUNCTIONS) and not is_silent_override:
                 yield f"### {escape(name)}.{escape(key)}"
                 yield code_block(signature(member.node, key, True), "python")
@@ -209,7 +289,11 @@ class Reference:
 
     def _page(self, module: str) -> str:
         blocks = [f"# {escape(module)}", self._docstring(self._package.module(module).tree, module)]
-        below = [one for one in self._exports if one.startswith(f"{module}.") and (module != "troupe" or one.count(".") == 1)]
+        below = [
+            one
+            for one in self._exports
+            if one.startswith(f"{module}.") and (module != "troupe" or one.count(".") == 1)
+        ]
         if below:
             blocks.append(f"Modules: {', '.join(f'[`{one}`](/{page_path(one)})' for one in below)}.")
         blocks += [block for name in self._in_order(module) for block in self._section(module, name)]
@@ -221,7 +305,10 @@ class Reference:
 
     def index(self) -> str:
         """Returns a table of the modules, with the first sentence of each docstring."""
-        rows = (f"| [`{module}`](/{page_path(module)}) | {summary_of(self._package.module(module))} |" for module in self._exports)
+        rows = (
+            f"| [`{module}`](/{page_path(module)}) | {summary_of(self._package.module(module))} |"
+            for module in self._exports
+        )
         return "\n".join(["| Module | Description |", "|---|---|", *rows]) + "\n"
 
 
@@ -230,5 +317,7 @@ def reference() -> tuple[str, dict[str, str]]:
     written = Reference(Package(TOP / "actors/python"))
     pages = written.pages()
     if written.undocumented:
-        raise ManualError(f"these public Python names need a docstring, or an entry in OMITTED_NAMES of python_api.py: {', '.join(written.undocumented)}")
+        raise ManualError(
+            f"these public Python names need a docstring, or an entry in OMITTED_NAMES of python_api.py: {', '.join(written.undocumented)}"
+        )
     return written.index(), pages

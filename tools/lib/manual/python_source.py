@@ -20,12 +20,21 @@ class Module:
     lines: tuple[str, ...]
 
     def comment_after(self, node: ast.stmt) -> str:
-        comment = self.lines[(node.end_lineno or node.lineno) - 1].encode()[node.end_col_offset :].decode().strip().removeprefix("#").strip()
+        comment = (
+            self.lines[(node.end_lineno or node.lineno) - 1]
+            .encode()[node.end_col_offset :]
+            .decode()
+            .strip()
+            .removeprefix("#")
+            .strip()
+        )
         return "" if comment.startswith(("type:", "noqa")) else comment
 
     def imported_from(self, node: ast.ImportFrom) -> str:
         package = self.name.split(".") if self.path.stem == "__init__" else self.name.split(".")[:-1]
-        return ".".join([*(package[: len(package) + 1 - node.level] if node.level else []), *filter(None, [node.module])])
+        return ".".join(
+            [*(package[: len(package) + 1 - node.level] if node.level else []), *filter(None, [node.module])]
+        )
 
 
 @dataclasses.dataclass(frozen=True)
@@ -46,11 +55,17 @@ def assignments(node: ast.stmt) -> Iterator[tuple[str, ast.expr | None]]:
         if isinstance(target, ast.Name):
             yield target.id, node.value
         elif isinstance(target, ast.Tuple) and isinstance(node.value, ast.Tuple):
-            yield from ((ast.unparse(name), value) for name, value in zip(target.elts, node.value.elts, strict=True))
+            yield from (
+                (ast.unparse(name), value) for name, value in zip(target.elts, node.value.elts, strict=True)
+            )
 
 
 def names_of(node: ast.stmt) -> list[str]:
-    return [node.name] if isinstance(node, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef) else [name for name, _ in assignments(node)]
+    return (
+        [node.name]
+        if isinstance(node, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef)
+        else [name for name, _ in assignments(node)]
+    )
 
 
 class Package:
@@ -58,7 +73,10 @@ class Package:
 
     def __init__(self, directory: Path) -> None:
         paths = sorted([*directory.rglob("*.py"), *directory.rglob("*.pyi")])
-        self._paths = {".".join(path.relative_to(directory).with_suffix("").parts).removesuffix(".__init__"): path for path in paths}
+        self._paths = {
+            ".".join(path.relative_to(directory).with_suffix("").parts).removesuffix(".__init__"): path
+            for path in paths
+        }
         self.module = functools.cache(self._parse)
 
     def _parse(self, name: str) -> Module:
@@ -73,7 +91,11 @@ class Package:
         for node in module.tree.body:
             if value := dict(assignments(node)).get("__all__"):
                 return list(ast.literal_eval(value))
-        return list(dict.fromkeys(name for node in module.tree.body for name in names_of(node) if not name.startswith("_")))
+        return list(
+            dict.fromkeys(
+                name for node in module.tree.body for name in names_of(node) if not name.startswith("_")
+            )
+        )
 
     def lookup(self, module: Module, name: str) -> Definition | Module | None:
         """Follows imports and aliases. Of several overloads, it returns the implementation. It returns None for a name from another package."""
@@ -96,7 +118,9 @@ class Package:
         """Resolves an expression such as `Result` or `_runs.Result`."""
         if isinstance(expression, ast.Name):
             return self.lookup(module, expression.id)
-        if isinstance(expression, ast.Attribute) and isinstance(owner := self.evaluate(module, expression.value), Module):
+        if isinstance(expression, ast.Attribute) and isinstance(
+            owner := self.evaluate(module, expression.value), Module
+        ):
             return self.lookup(owner, expression.attr)
         return None
 
@@ -108,4 +132,8 @@ class Package:
     def bases(self, definition: Definition) -> list[Definition]:
         """Returns the base classes that the package defines."""
         assert isinstance(definition.node, ast.ClassDef)
-        return [base for one in definition.node.bases if isinstance(base := self.evaluate(definition.module, one), Definition)]
+        return [
+            base
+            for one in definition.node.bases
+            if isinstance(base := self.evaluate(definition.module, one), Definition)
+        ]

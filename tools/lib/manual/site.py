@@ -30,7 +30,14 @@ def navigation(below: dict[str, Navigation]) -> Navigation:
     sections: Navigation = [{"Home": "index.md"}]
     for title, text in re.findall(r"(?ms)^## (.+?)\n(.*?)(?=^## |\Z)", (TOP / "docs/README.md").read_text()):
         pages = links_in(TOP / "docs", text)
-        sections.append({title: [{label: [{"Overview": page}, *below[page]] if page in below else page} for label, page in pages]})
+        sections.append(
+            {
+                title: [
+                    {label: [{"Overview": page}, *below[page]] if page in below else page}
+                    for label, page in pages
+                ]
+            }
+        )
     return sections
 
 
@@ -43,7 +50,12 @@ def pages_in(entries: Navigation) -> Iterator[str]:
 def configuration(entries: Navigation, output: Path) -> dict[str, Any]:
     def palette(scheme: str, preference: str, icon: str, other: str) -> dict[str, Any]:
         toggle = {"icon": f"material/{icon}", "name": f"Switch to {other} mode"}
-        return {"scheme": scheme, "media": f"(prefers-color-scheme: {preference})", "primary": "indigo", "toggle": toggle}
+        return {
+            "scheme": scheme,
+            "media": f"(prefers-color-scheme: {preference})",
+            "primary": "indigo",
+            "toggle": toggle,
+        }
 
     return {
         "site_name": "Troupe",
@@ -55,12 +67,19 @@ def configuration(entries: Navigation, output: Path) -> dict[str, Any]:
             "custom_dir": str(THEME),
             "font": False,
             "features": ["content.tabs.link", "navigation.tabs", "navigation.top"],
-            "palette": [palette("default", "light", "weather-night", "dark"), palette("slate", "dark", "weather-sunny", "light")],
+            "palette": [
+                palette("default", "light", "weather-night", "dark"),
+                palette("slate", "dark", "weather-sunny", "light"),
+            ],
         },
         "extra": {"generator": False, "homepage": None},
         "extra_css": ["troupe.css"],
         "markdown_extensions": [
-            "tables", "pymdownx.highlight", "pymdownx.superfences", {"pymdownx.tabbed": {"alternate_style": True}}, {"toc": {"permalink": True, "toc_depth": 3}},
+            "tables",
+            "pymdownx.highlight",
+            "pymdownx.superfences",
+            {"pymdownx.tabbed": {"alternate_style": True}},
+            {"toc": {"permalink": True, "toc_depth": 3}},
         ],  # fmt: skip
     }
 
@@ -82,10 +101,14 @@ def build(troupe: str, output: Path, scratch: Path) -> None:
     diagrams.check()
     headers = api.reference(scratch)
     index, subcommands = commands.reference(troupe)
-    generated = {api_page(name): text for name, text in headers.items()} | {f"docs/reference/cli/{name}.md": text for name, text in subcommands.items()}
+    generated = {api_page(name): text for name, text in headers.items()} | {
+        f"docs/reference/cli/{name}.md": text for name, text in subcommands.items()
+    }
     python_index, modules = python_api.reference()
     generated |= {python_api.page_path(name): text for name, text in modules.items()}
-    Pages(generated, {"docs/reference/cli.md": "\n" + index, "docs/reference/python.md": "\n" + python_index}).write(scratch / "docs")
+    Pages(
+        generated, {"docs/reference/cli.md": "\n" + index, "docs/reference/python.md": "\n" + python_index}
+    ).write(scratch / "docs")
 
     entries = navigation({
         "reference/api.md": [{name: Pages.site_path(api_page(name))} for name in headers],
@@ -97,7 +120,14 @@ def build(troupe: str, output: Path, scratch: Path) -> None:
     if unlisted := written - set(pages_in(entries)):
         raise ManualError(f"docs/README.md or docs/design/README.md must list {', '.join(sorted(unlisted))}")
     (scratch / "mkdocs.yml").write_text(json.dumps(configuration(entries, output)))
-    done = subprocess.run([sys.executable, "-m", "mkdocs", "build", "--strict"], cwd=scratch, capture_output=True, text=True, timeout=600, check=False)
+    done = subprocess.run(
+        [sys.executable, "-m", "mkdocs", "build", "--strict"],
+        cwd=scratch,
+        capture_output=True,
+        text=True,
+        timeout=600,
+        check=False,
+    )
     if done.returncode != 0:
         raise ManualError(f"MkDocs has reported:\n{done.stderr}{done.stdout}")
     write_offline_search(output)

@@ -37,7 +37,11 @@ def extension_class() -> Any:
                 return pickle.loads(self.value.as_py())
             if not pa.types.is_struct(self.value.type):
                 return self.value.values.to_numpy(zero_copy_only=False, writable=True)
-            return self.value["data"].values.to_numpy(zero_copy_only=False, writable=True).reshape(self.value["shape"].as_py())
+            return (
+                self.value["data"]
+                .values.to_numpy(zero_copy_only=False, writable=True)
+                .reshape(self.value["shape"].as_py())
+            )
 
     class Extension(pa.ExtensionType):  # type: ignore[misc]
         def __arrow_ext_serialize__(self) -> bytes:
@@ -67,7 +71,12 @@ def extension_of(column_type: Any) -> str:
 
 
 def array_type(item: Any, is_vector: bool) -> Any:
-    return extension_type(pa.list_(item) if is_vector else pa.struct([("data", pa.list_(item)), ("shape", pa.list_(pa.int64()))]), ARRAY)
+    return extension_type(
+        pa.list_(item)
+        if is_vector
+        else pa.struct([("data", pa.list_(item)), ("shape", pa.list_(pa.int64()))]),
+        ARRAY,
+    )
 
 
 def array_layout(column_type: Any) -> tuple[Any, bool] | None:
@@ -77,7 +86,11 @@ def array_layout(column_type: Any) -> tuple[Any, bool] | None:
     if extension_of(column_type) != ARRAY:
         return None
     storage = column_type.storage_type
-    return (storage.field("data").type.value_type, False) if pa.types.is_struct(storage) else (storage.value_type, True)
+    return (
+        (storage.field("data").type.value_type, False)
+        if pa.types.is_struct(storage)
+        else (storage.value_type, True)
+    )
 
 
 def irregular_type(is_plain: bool) -> Any:
@@ -86,7 +99,11 @@ def irregular_type(is_plain: bool) -> Any:
 
 
 def is_list(column_type: Any) -> bool:
-    return bool(pa.types.is_list(column_type) or pa.types.is_large_list(column_type) or pa.types.is_fixed_size_list(column_type))
+    return bool(
+        pa.types.is_list(column_type)
+        or pa.types.is_large_list(column_type)
+        or pa.types.is_fixed_size_list(column_type)
+    )
 
 
 def replace_parts(original: Any, replace: Callable[[Any], Any]) -> Any:
@@ -103,7 +120,11 @@ def replace_parts(original: Any, replace: Callable[[Any], Any]) -> Any:
         return pa.map_(inner(original.key_field), inner(original.item_field), original.keys_sorted)
     if pa.types.is_large_list(original):
         return pa.large_list(inner(original.value_field))
-    return pa.list_(inner(original.value_field), getattr(original, "list_size", -1)) if is_list(original) else original
+    return (
+        pa.list_(inner(original.value_field), getattr(original, "list_size", -1))
+        if is_list(original)
+        else original
+    )
 
 
 def plain_type(original: Any, is_read: bool) -> Any:
@@ -125,7 +146,9 @@ def plain_type(original: Any, is_read: bool) -> Any:
 
 
 def storage_type(original: Any) -> Any:
-    return replace_parts(original, lambda part: storage_type(part.storage_type) if extension_of(part) else None)
+    return replace_parts(
+        original, lambda part: storage_type(part.storage_type) if extension_of(part) else None
+    )
 
 
 def conversion_of_parts(column_type: Any, select: Callable[[Any], Conversion | None]) -> Conversion | None:
@@ -134,8 +157,19 @@ def conversion_of_parts(column_type: Any, select: Callable[[Any], Conversion | N
         convert_part: Conversion = convert
         return lambda value: None if value is None else convert_part(value)
     if pa.types.is_struct(column_type):
-        members = {field.name: inner for field in column_type if (inner := conversion_of_parts(field.type, select))}
-        return (lambda value: value and {key: members[key](item) if key in members else item for key, item in value.items()}) if members else None
+        members = {
+            field.name: inner for field in column_type if (inner := conversion_of_parts(field.type, select))
+        }
+        return (
+            (
+                lambda value: (
+                    value
+                    and {key: members[key](item) if key in members else item for key, item in value.items()}
+                )
+            )
+            if members
+            else None
+        )
     if is_list(column_type) and (of_item := conversion_of_parts(column_type.value_type, select)):
         convert_item: Conversion = of_item
         return lambda value: value and list(map(convert_item, value))

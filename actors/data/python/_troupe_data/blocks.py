@@ -35,8 +35,15 @@ def take(table: Any, indices: Any) -> Any:
     def taken(column: Any) -> Any:
         try:
             return column.take(indices)
-        except (pa.ArrowNotImplementedError, pa.ArrowInvalid, pa.ArrowCapacityError):  # Arrow lacks it for views, and beyond 2 GiB.
-            return pa.chunked_array([chunk for index in indices.to_pylist() for chunk in column.slice(index, 1).chunks], column.type)
+        except (
+            pa.ArrowNotImplementedError,
+            pa.ArrowInvalid,
+            pa.ArrowCapacityError,
+        ):  # Arrow lacks it for views, and beyond 2 GiB.
+            return pa.chunked_array(
+                [chunk for index in indices.to_pylist() for chunk in column.slice(index, 1).chunks],
+                column.type,
+            )
 
     return pa.Table.from_arrays([taken(column) for column in table.columns], schema=table.schema)
 
@@ -50,8 +57,16 @@ def receive(description: Request, parts: Parts, is_plain: bool, columns: Sequenc
     """With `columns`, the other columns of tables are left out."""
     pieces = []
     for is_table, first, count in description["parts"]:
-        piece = open_table(next(parts)).slice(first, count) if is_table else bytes(next(parts)).splitlines(keepends=True)
-        pieces.append(piece.select([name for name in piece.column_names if name in columns]) if is_table and columns is not None else piece)
+        piece = (
+            open_table(next(parts)).slice(first, count)
+            if is_table
+            else bytes(next(parts)).splitlines(keepends=True)
+        )
+        pieces.append(
+            piece.select([name for name in piece.column_names if name in columns])
+            if is_table and columns is not None
+            else piece
+        )
     rows = join(pieces, is_plain)
     if not description["has_indices"]:
         return rows if is_plain else as_table(rows, is_plain)
@@ -63,12 +78,16 @@ def receive(description: Request, parts: Parts, is_plain: bool, columns: Sequenc
 
 
 def receive_table(request: Request, parts: Parts) -> Any:
-    return as_table(receive(request["input"], parts, request["is_plain"], request.get("columns")), request["is_plain"])
+    return as_table(
+        receive(request["input"], parts, request["is_plain"], request.get("columns")), request["is_plain"]
+    )
 
 
 def serialize(table: Any) -> Any:
     """Returns an IPC stream with one record batch."""
-    batches = table.combine_chunks().to_batches() or [pa.RecordBatch.from_arrays([pa.nulls(0, field.type) for field in table.schema], schema=table.schema)]
+    batches = table.combine_chunks().to_batches() or [
+        pa.RecordBatch.from_arrays([pa.nulls(0, field.type) for field in table.schema], schema=table.schema)
+    ]
 
     def write(sink: Any) -> Any:
         with pa.ipc.new_stream(sink, table.schema) as writer:
@@ -83,8 +102,16 @@ def serialize(table: Any) -> Any:
 
 def decoded_size(table: Any) -> int:
     """A dictionary hides the size of the values."""
-    encoded = [chunk for column in table.columns if pa.types.is_dictionary(column.type) for chunk in column.chunks]
-    return int(table.nbytes + sum(chunk.dictionary.nbytes * len(chunk) // max(len(chunk.dictionary), 1) - chunk.dictionary.nbytes for chunk in encoded))
+    encoded = [
+        chunk for column in table.columns if pa.types.is_dictionary(column.type) for chunk in column.chunks
+    ]
+    return int(
+        table.nbytes
+        + sum(
+            chunk.dictionary.nbytes * len(chunk) // max(len(chunk.dictionary), 1) - chunk.dictionary.nbytes
+            for chunk in encoded
+        )
+    )
 
 
 def send(pieces: Sequence[Rows], has_layout: bool, **fields: Any) -> PartsReply:
@@ -96,7 +123,13 @@ def send(pieces: Sequence[Rows], has_layout: bool, **fields: Any) -> PartsReply:
             buffers.append(b"".join(rows))
         else:
             buffers.append(serialize(rows))
-            descriptions.append({"rows": len(rows), "columns": rows.column_names, "layout": c_data.describe(open_table(buffers[-1]), buffers[-1]) if has_layout else None})
+            descriptions.append(
+                {
+                    "rows": len(rows),
+                    "columns": rows.column_names,
+                    "layout": c_data.describe(open_table(buffers[-1]), buffers[-1]) if has_layout else None,
+                }
+            )
     return {"parts": descriptions, **fields}, buffers
 
 
@@ -104,4 +137,7 @@ def gather(request: Request, parts: Parts) -> PartsReply:
     """Replies with one part for each of the `counts`."""
     table = receive_table(request, parts)
     ends = itertools.accumulate(request["counts"])
-    return send([table.slice(end - count, count) for end, count in zip(ends, request["counts"], strict=True)], request["has_layout"])
+    return send(
+        [table.slice(end - count, count) for end, count in zip(ends, request["counts"], strict=True)],
+        request["has_layout"],
+    )

@@ -19,15 +19,25 @@ class _Array(ctypes.Structure):
 
 
 def _links(node: Any) -> list[tuple[str, Any]]:
-    return [("children", ctypes.POINTER(ctypes.POINTER(node))), ("dictionary", ctypes.POINTER(node)), ("release", _RELEASE), ("private_data", ctypes.c_void_p)]
+    return [
+        ("children", ctypes.POINTER(ctypes.POINTER(node))),
+        ("dictionary", ctypes.POINTER(node)),
+        ("release", _RELEASE),
+        ("private_data", ctypes.c_void_p),
+    ]
 
 
 _Schema._fields_ = [
-    ("format", ctypes.c_char_p), ("name", ctypes.c_char_p), ("metadata", ctypes.c_void_p), ("flags", ctypes.c_int64), ("n_children", ctypes.c_int64),
+    ("format", ctypes.c_char_p),
+    ("name", ctypes.c_char_p),
+    ("metadata", ctypes.c_void_p),
+    ("flags", ctypes.c_int64),
+    ("n_children", ctypes.c_int64),
     *_links(_Schema),
 ]
 _Array._fields_ = [
-    *((name, ctypes.c_int64) for name in ("length", "null_count", "offset", "n_buffers", "n_children")), ("buffers", ctypes.POINTER(ctypes.c_void_p)),
+    *((name, ctypes.c_int64) for name in ("length", "null_count", "offset", "n_buffers", "n_children")),
+    ("buffers", ctypes.POINTER(ctypes.c_void_p)),
     *_links(_Array),
 ]
 
@@ -52,9 +62,18 @@ def _node(schema: Any, array: Any, block: Any) -> dict[str, Any]:
         return list(ctypes.string_at(address, 8 * (array.n_buffers - 3))) if has_sizes else []
 
     return {
-        "format": schema.format.decode(), "name": (schema.name or b"").decode(), "metadata": _metadata(schema.metadata), "flags": schema.flags,
-        "length": array.length, "null_count": array.null_count, "offset": array.offset, "buffers": list(map(place, range(array.n_buffers))),
-        "children": [_node(schema.children[index][0], array.children[index][0], block) for index in range(array.n_children)],
+        "format": schema.format.decode(),
+        "name": (schema.name or b"").decode(),
+        "metadata": _metadata(schema.metadata),
+        "flags": schema.flags,
+        "length": array.length,
+        "null_count": array.null_count,
+        "offset": array.offset,
+        "buffers": list(map(place, range(array.n_buffers))),
+        "children": [
+            _node(schema.children[index][0], array.children[index][0], block)
+            for index in range(array.n_children)
+        ],
         "dictionary": _node(schema.dictionary[0], array.dictionary[0], block) if array.dictionary else None,
     }
 
@@ -62,7 +81,12 @@ def _node(schema: Any, array: Any, block: Any) -> dict[str, Any]:
 def _is_plain(field: Any) -> bool:
     """Returns whether the column's values mean what their storage says. Otherwise, values_of() has to read them."""
     text = str(field.type)
-    has_rules = has_mark(field, NULL_IS_ABSENT) or has_mark(field, WHOLE_IS_INTEGER) or field.name == "tools" or "arguments: " in text
+    has_rules = (
+        has_mark(field, NULL_IS_ABSENT)
+        or has_mark(field, WHOLE_IS_INTEGER)
+        or field.name == "tools"
+        or "arguments: " in text
+    )
     return not has_rules and "extension<" not in text
 
 
@@ -91,13 +115,21 @@ def _mark_released(address: int) -> None:
 def rebuild(node: dict[str, Any], block: Any) -> Any:
     """Returns the array that C++ has copied to a block. Each of its buffers has an offset and a size."""
     children = [rebuild(child, block) for child in node["children"]]
-    fields = [pa.field(child["name"], array.type) for child, array in zip(node["children"], children, strict=True)]
+    fields = [
+        pa.field(child["name"], array.type) for child, array in zip(node["children"], children, strict=True)
+    ]
     if node["format"] == "+s":
         array_type = pa.struct(fields)
     elif children:
-        array_type = pa.large_list(fields[0]) if node["format"] == "+L" else pa.list_(fields[0], int(node["format"][3:] or -1))
+        array_type = (
+            pa.large_list(fields[0])
+            if node["format"] == "+L"
+            else pa.list_(fields[0], int(node["format"][3:] or -1))
+        )
     else:
         leaf = _Schema(format=node["format"].encode(), name=b"", release=_mark_released)
         array_type = pa.DataType._import_from_c(ctypes.addressof(leaf))
     buffers = [place and pa.py_buffer(block).slice(*place) for place in node["buffers"]] or [None]
-    return pa.Array.from_buffers(array_type, node["length"], buffers, node["null_count"], node["offset"], children or None)
+    return pa.Array.from_buffers(
+        array_type, node["length"], buffers, node["null_count"], node["offset"], children or None
+    )

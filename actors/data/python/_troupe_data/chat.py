@@ -45,13 +45,24 @@ class ChatRenderer:
             self._cached_bytes += len(key)
         return self._shapes[key]
 
-    def render(self, messages: list[Record], first_target: int, options: Record, assistant_only: bool, is_last_turn_only: bool = False) -> list[Text]:
+    def render(
+        self,
+        messages: list[Record],
+        first_target: int,
+        options: Record,
+        assistant_only: bool,
+        is_last_turn_only: bool = False,
+    ) -> list[Text]:
         """Only the assistant's messages from `first_target` on count in the loss, unless their weight is 0.
 
         A message that the template rewrites when more follow gets a text that ends with it. The texts are in the order of their ends.
         With `is_last_turn_only` but without `assistant_only`, there is one text, all of which counts."""
         messages = [adapt_message(message, self._template) for message in messages]
-        targets = [index for index in range(first_target if assistant_only else 0, len(messages)) if messages[index]["role"] == "assistant"]
+        targets = [
+            index
+            for index in range(first_target if assistant_only else 0, len(messages))
+            if messages[index]["role"] == "assistant"
+        ]
         if assistant_only and not targets:
             roles = ", ".join(dict.fromkeys(message["role"] for message in messages[first_target:]))
             raise InputError(f"the conversation has no message with the role assistant (found: {roles})")
@@ -59,11 +70,15 @@ class ChatRenderer:
         if is_last_turn_only and not assistant_only:
             targets = []
         if is_last_turn_only and targets:  # The calls of tools since the last question belong to its answer.
-            question = max((index for index in range(targets[-1]) if messages[index]["role"] == "user"), default=-1)
+            question = max(
+                (index for index in range(targets[-1]) if messages[index]["role"] == "user"), default=-1
+            )
             targets = [index for index in targets if index > question]
         return self._render(messages, options, targets, not assistant_only)
 
-    def _render(self, messages: list[Record], options: Record, targets: list[int], covers_all: bool) -> list[Text]:
+    def _render(
+        self, messages: list[Record], options: Record, targets: list[int], covers_all: bool
+    ) -> list[Text]:
         notes = {OMITS_TOOLS} if options.get("tools") and self._template.ignores_tools else set()
         notes |= {HAS_NULL_ARGUMENT for message in messages if has_null_argument(message)}
         expected = self._template.render(messages, options)
@@ -78,9 +93,15 @@ class ChatRenderer:
             shape.rows = shape.rows or TurnFinder(shape.skeleton).rows(targets, covers_all)
             fillings = shape.skeleton.fillings(chat)
             earlier = [row.skeleton for row in shape.rows if row.skeleton is not shape.skeleton]
-            if all(part.text.translate(fillings) == self._template.render(messages[: len(part.messages)], options) for part in earlier):
+            if all(
+                part.text.translate(fillings)
+                == self._template.render(messages[: len(part.messages)], options)
+                for part in earlier
+            ):
                 return [Text(*_fill(row, fillings), True, notes | row.notes) for row in shape.rows]
-        raise InputError("cannot locate the messages in the output of the chat template, because it rewrites or compares their text; set chat_template to another one")
+        raise InputError(
+            "cannot locate the messages in the output of the chat template, because it rewrites or compares their text; set chat_template to another one"
+        )
 
 
 def _fill(row: Row, fillings: dict[int, str]) -> tuple[str, list[Span]]:

@@ -11,15 +11,23 @@ _MEDIA = ("image", "audio", "video", "file")
 
 def checked_messages(value: Any, field: str) -> list[Record]:
     if not isinstance(value, list) or not value:
-        raise InputError(f'the field "{field}" must be a non-empty list of messages, got {json.dumps(value, default=repr)[:80]}')
+        raise InputError(
+            f'the field "{field}" must be a non-empty list of messages, got {json.dumps(value, default=repr)[:80]}'
+        )
     for message in value:
         if not isinstance(message, dict) or not isinstance(message.get("role"), str):
             found = f"the keys {', '.join(message)}" if isinstance(message, dict) else type(message).__name__
             raise InputError(f'each message in "{field}" must have the keys role and content, got {found}')
-        if all(message.get(key) is None for key in ("content", "tool_calls", "function_call", *REASONING_KEYS)):
-            raise InputError(f'a message in "{field}" with the role {message["role"]} has no content (found: {", ".join(without_nulls(message))})')
+        if all(
+            message.get(key) is None for key in ("content", "tool_calls", "function_call", *REASONING_KEYS)
+        ):
+            raise InputError(
+                f'a message in "{field}" with the role {message["role"]} has no content (found: {", ".join(without_nulls(message))})'
+            )
         if message.get("weight") not in (None, 0, 1):
-            raise InputError(f'the weight of a message in "{field}" must be 0 or 1, got {json.dumps(message["weight"], default=repr)}')
+            raise InputError(
+                f'the weight of a message in "{field}" must be 0 or 1, got {json.dumps(message["weight"], default=repr)}'
+            )
     return [without_nulls(message) for message in value]
 
 
@@ -41,8 +49,20 @@ def adapt_tools(tools: Any) -> Any:
 
     def wrapped(tool: Any) -> Any:
         tool = parsed(tool, "each tool")
-        is_bare = isinstance(tool, dict) and "name" in tool and tool.get("function") is None and tool.get("type") in (None, "function")
-        return {"type": "function", "function": {key: value for key, value in tool.items() if key not in ("type", "function")}} if is_bare else tool
+        is_bare = (
+            isinstance(tool, dict)
+            and "name" in tool
+            and tool.get("function") is None
+            and tool.get("type") in (None, "function")
+        )
+        return (
+            {
+                "type": "function",
+                "function": {key: value for key, value in tool.items() if key not in ("type", "function")},
+            }
+            if is_bare
+            else tool
+        )
 
     tools = parsed(tools or None, "tools")
     return list(map(wrapped, tools if isinstance(tools, list) else [tools])) if tools else None
@@ -56,7 +76,9 @@ def _adapt_call(call: Any, template: Template) -> Record:
         return {**call, "function": _adapt_call(call["function"], template)}
     if "arguments" in call:
         arguments = parsed(call["arguments"] or {}, "the arguments of a tool call")
-        call["arguments"] = json.dumps(arguments, ensure_ascii=False) if template.takes_arguments_as_text else arguments
+        call["arguments"] = (
+            json.dumps(arguments, ensure_ascii=False) if template.takes_arguments_as_text else arguments
+        )
     return call
 
 
@@ -81,7 +103,9 @@ def _refuse_media(parts: list[Any]) -> None:
 
 def _adapt_content(parts: Any, template: Template) -> Any:
     _refuse_media(parts if isinstance(parts, list) else [])
-    if not isinstance(parts, list) or not all(isinstance(part, dict) and isinstance(part.get("type"), str) for part in parts):
+    if not isinstance(parts, list) or not all(
+        isinstance(part, dict) and isinstance(part.get("type"), str) for part in parts
+    ):
         # The result of a tool can be any value. Only that of a text can be found in the rendering.
         return parts if _has_text(parts) else json.dumps(parts, ensure_ascii=False)
     if template.takes_content_parts:
@@ -95,11 +119,17 @@ def adapt_message(message: Record, template: Template) -> Record:
     message = {**message, "content": message.get("content", "")}
     if not isinstance(message["content"], str):
         message["content"] = _adapt_content(message["content"], template)
-    if (key := next(filter(message.get, REASONING_KEYS), None)) and template.reasoning_key and not message.get(template.reasoning_key):
+    if (
+        (key := next(filter(message.get, REASONING_KEYS), None))
+        and template.reasoning_key
+        and not message.get(template.reasoning_key)
+    ):
         message[template.reasoning_key] = message.pop(key)
     if "function_call" in message:  # The older form of OpenAI's API.
         message.setdefault("tool_calls", [{"type": "function", "function": message.pop("function_call")}])
     # Some templates test only whether the key exists.
     if calls := parsed(message.pop("tool_calls", None) or None, "tool_calls"):
-        message["tool_calls"] = [_adapt_call(call, template) for call in (calls if isinstance(calls, list) else [calls])]
+        message["tool_calls"] = [
+            _adapt_call(call, template) for call in (calls if isinstance(calls, list) else [calls])
+        ]
     return message

@@ -22,7 +22,11 @@ _OPEN, _CLOSE = "73105918264", "73105928264"
 _MARKED = re.compile(rf"{_OPEN}(\d{{6}})(.*?){_CLOSE}", re.DOTALL)
 # With this in the place of each text, conversations of the same shape share a skeleton. Its rendering shows the escaping.
 _SAMPLE = 'a"\u00e9\\\r\n\n<Z'
-_ESCAPINGS: list[Callable[[str], str]] = [str, lambda text: json.dumps(text, ensure_ascii=False)[1:-1], lambda text: json.dumps(text)[1:-1]]
+_ESCAPINGS: list[Callable[[str], str]] = [
+    str,
+    lambda text: json.dumps(text, ensure_ascii=False)[1:-1],
+    lambda text: json.dumps(text)[1:-1],
+]
 _ESCAPING_OF_SAMPLE = {escape(_SAMPLE): escape for escape in _ESCAPINGS}
 
 
@@ -51,7 +55,9 @@ class Origin:
 class MarkedChat:
     """`messages` has the marks, and `texts` and `origins` describe each marked text."""
 
-    def __init__(self, messages: list[Record], template: Template, coverage: Coverage, uses_samples: bool) -> None:
+    def __init__(
+        self, messages: list[Record], template: Template, coverage: Coverage, uses_samples: bool
+    ) -> None:
         self.texts: list[str] = []
         self.origins: list[Origin] = []
         self.uses_samples = uses_samples
@@ -75,14 +81,20 @@ class MarkedChat:
         if isinstance(value, list):
             return [self._mark(item, origin) for item in value]
         if isinstance(value, dict):
-            kept = ("type", "id", "name") if self._coverage is Coverage.WITHOUT_EMPTY_TEXTS_AND_NAMES else ("type", "id")
+            kept = (
+                ("type", "id", "name")
+                if self._coverage is Coverage.WITHOUT_EMPTY_TEXTS_AND_NAMES
+                else ("type", "id")
+            )
             return {key: item if key in kept else self._mark(item, origin) for key, item in value.items()}
         return value
 
     def _marks_empty_content(self, message: Record) -> bool:
         if message["role"] in ("user", "tool"):
             return self._coverage is not Coverage.WITHOUT_EMPTY_TEXTS_AND_NAMES
-        return self._coverage is Coverage.ALL and message["role"] == "assistant" and "tool_calls" not in message
+        return (
+            self._coverage is Coverage.ALL and message["role"] == "assistant" and "tool_calls" not in message
+        )
 
     def _mark_message(self, message: Record, index: int) -> Record:
         marked = dict(message)
@@ -90,10 +102,17 @@ class MarkedChat:
             if key in message:
                 marked[key] = self._mark(message[key], Origin(index, Kind.REASONING))
         marked["content"] = self._mark(message["content"], Origin(index, Kind.CONTENT))
-        if isinstance(message["content"], str) and marked["content"] == message["content"] and self._marks_empty_content(message):
+        if (
+            isinstance(message["content"], str)
+            and marked["content"] == message["content"]
+            and self._marks_empty_content(message)
+        ):
             marked["content"] += self._enclose("", Origin(index, Kind.EMPTY))
         if "tool_calls" in message:
-            marked["tool_calls"] = [self._mark(call, Origin(index, Kind.CALL, number)) for number, call in enumerate(message["tool_calls"])]
+            marked["tool_calls"] = [
+                self._mark(call, Origin(index, Kind.CALL, number))
+                for number, call in enumerate(message["tool_calls"])
+            ]
         return marked
 
 
@@ -140,4 +159,7 @@ class Skeleton:
         """Returns the table with which str.translate() puts the texts of a conversation of this shape in the slots."""
         if not chat.uses_samples:
             return {ord(slot): rendered for (_, rendered), slot in self._slots.items()}
-        return {ord(slot): _ESCAPING_OF_SAMPLE.get(rendered, str)(chat.texts[number]) for (number, rendered), slot in self._slots.items()}
+        return {
+            ord(slot): _ESCAPING_OF_SAMPLE.get(rendered, str)(chat.texts[number])
+            for (number, rendered), slot in self._slots.items()
+        }

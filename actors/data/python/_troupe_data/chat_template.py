@@ -15,7 +15,10 @@ REASONING_KEYS = ("reasoning_content", "thinking", "reasoning")
 _GENERATION_TAG = re.compile(r"\{%([-+]?)\s*(end)?generation\s*([-+]?)%\}")
 _DATE_CALL = re.compile(r"""strftime_now\(\s*(['"])(.*?)\1\s*\)""")
 _TAG = re.compile(r"<[^<>\s'\"]{1,40}>|\[/?[A-Z_]{3,40}\]|(?<=['\"])/[a-z_]{3,20}(?=['\"])")
-_TAGGED_REASONING = re.compile(r"(<[^<>\s]*(?:think|thought|reason)[^<>\s]*>\s*|<[^<>\s]+>thought\s*)WHY(\s*<[^<>\s]+>\s*)", re.IGNORECASE)
+_TAGGED_REASONING = re.compile(
+    r"(<[^<>\s]*(?:think|thought|reason)[^<>\s]*>\s*|<[^<>\s]+>thought\s*)WHY(\s*<[^<>\s]+>\s*)",
+    re.IGNORECASE,
+)
 _USUAL_REASONING_TAGS = [("<think>\n", "\n</think>\n\n"), ("<|channel>thought\n", "\n<channel|>")]
 _QUESTION, _ANSWER = {"role": "user", "content": "QUESTION"}, {"role": "assistant", "content": "ANSWER"}
 
@@ -57,13 +60,19 @@ class Template:
         self._tags = set(_TAG.findall(source.replace("<think>", "<think></think>")))
         self.tag = re.compile(f"({_any_of(self._tags)})")
 
-    def render(self, messages: list[Record], options: Record, is_prompt: bool = False, marks_generation: bool = False) -> str:
+    def render(
+        self, messages: list[Record], options: Record, is_prompt: bool = False, marks_generation: bool = False
+    ) -> str:
         source = self._source_with_marks if marks_generation else self._source
-        text: str = self._tokenizer.apply_chat_template(messages, chat_template=source, tokenize=False, **{**options, "add_generation_prompt": is_prompt})
+        text: str = self._tokenizer.apply_chat_template(
+            messages, chat_template=source, tokenize=False, **{**options, "add_generation_prompt": is_prompt}
+        )
         return text
 
     def _probe(self, *messages: Record, **options: Any) -> str:
-        with contextlib.suppress(Exception):  # A template can raise any error for input that it does not support.
+        with contextlib.suppress(
+            Exception
+        ):  # A template can raise any error for input that it does not support.
             return self.render(list(messages), options)
         return ""
 
@@ -74,7 +83,9 @@ class Template:
     @functools.cached_property
     def closes_turns(self) -> bool:
         """Otherwise, as in GLM, the model stops with the token that begins the next turn."""
-        return bool(self._tokens_after_answer()) or not self._probe(_QUESTION, _ANSWER)  # It may need variables.
+        return bool(self._tokens_after_answer()) or not self._probe(
+            _QUESTION, _ANSWER
+        )  # It may need variables.
 
     @functools.cached_property
     def stop_token(self) -> re.Pattern[str]:
@@ -92,7 +103,10 @@ class Template:
 
     def _with_reasoning(self, key: str) -> str:
         """Some templates render reasoning only before a tool call."""
-        return "".join(self._probe(_QUESTION, {**message, key: "WHY"}, enable_thinking=True) for message in (_ANSWER, _call_with({})))
+        return "".join(
+            self._probe(_QUESTION, {**message, key: "WHY"}, enable_thinking=True)
+            for message in (_ANSWER, _call_with({}))
+        )
 
     @functools.cached_property
     def reasoning_key(self) -> str:
@@ -109,7 +123,9 @@ class Template:
     @functools.cached_property
     def ignores_tools(self) -> bool:
         parameters = {"type": "object", "properties": {}}
-        tools = [{"type": "function", "function": {"name": "f", "description": "d", "parameters": parameters}}]
+        tools = [
+            {"type": "function", "function": {"name": "f", "description": "d", "parameters": parameters}}
+        ]
         return self._probe(_QUESTION, tools=tools) == self._probe(_QUESTION) != ""
 
     @functools.cached_property
@@ -121,4 +137,6 @@ class Template:
     def takes_arguments_as_text(self) -> bool:
         """Most templates expect an object. The others fail for one, or print it in Python's syntax."""
         with_object = self._probe(_QUESTION, _call_with({"KEY": "value"}))
-        return ("KEY" not in with_object or "{'KEY'" in with_object) and '{"KEY"' in self._probe(_QUESTION, _call_with('{"KEY": "value"}'))
+        return ("KEY" not in with_object or "{'KEY'" in with_object) and '{"KEY"' in self._probe(
+            _QUESTION, _call_with('{"KEY": "value"}')
+        )

@@ -13,7 +13,18 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from . import arrow_types
-from .arrow_types import FEATURE, FIXED_TENSOR, FROM_FUNCTION, NULL_IS_ABSENT, VECTOR, WHOLE_IS_INTEGER, conversion_of_parts, extension_of, np, pa
+from .arrow_types import (
+    FEATURE,
+    FIXED_TENSOR,
+    FROM_FUNCTION,
+    NULL_IS_ABSENT,
+    VECTOR,
+    WHOLE_IS_INTEGER,
+    conversion_of_parts,
+    extension_of,
+    np,
+    pa,
+)
 from .messages import InputError, Record, decode_json, encode_json
 
 ABSENT = object()  # The value of a field that a record lacks.
@@ -43,15 +54,24 @@ def to_ndarray(value: Any) -> Any:
 def tensors_of(stacked: Any) -> Any:
     items = pa.array(np.ascontiguousarray(stacked).reshape(-1))
     tensor_type = pa.fixed_shape_tensor(items.type, stacked.shape[1:])
-    return pa.ExtensionArray.from_storage(tensor_type, pa.FixedSizeListArray.from_arrays(items, type=tensor_type.storage_type))
+    return pa.ExtensionArray.from_storage(
+        tensor_type, pa.FixedSizeListArray.from_arrays(items, type=tensor_type.storage_type)
+    )
 
 
 def stacked_tensors(column: Any, is_writable: bool) -> Any:
     """Returns the tensors of a chunked array that are not null, as one array."""
-    flat = [chunk.storage.flatten().to_numpy(zero_copy_only=False) for chunk in column.chunks or [column.combine_chunks()]]
+    flat = [
+        chunk.storage.flatten().to_numpy(zero_copy_only=False)
+        for chunk in column.chunks or [column.combine_chunks()]
+    ]
     stacked = flat[0] if len(flat) == 1 and not is_writable else np.concatenate(flat)
     stacked = stacked.reshape(len(column) - column.null_count, *column.type.shape)
-    return stacked.transpose(0, *(axis + 1 for axis in column.type.permutation)) if column.type.permutation else stacked
+    return (
+        stacked.transpose(0, *(axis + 1 for axis in column.type.permutation))
+        if column.type.permutation
+        else stacked
+    )
 
 
 def values_of(column: Any, field: Any, is_plain: bool) -> list[Any]:
@@ -71,14 +91,23 @@ def values_of(column: Any, field: Any, is_plain: bool) -> list[Any]:
     try:
         values = list(map(decode, values)) if (decode := conversion_of_parts(field.type, select)) else values
     except json.JSONDecodeError as error:
-        raise InputError(f'the column "{field.name}" has the type JSON, but the value {json.dumps(error.doc[:80])}') from error
+        raise InputError(
+            f'the column "{field.name}" has the type JSON, but the value {json.dumps(error.doc[:80])}'
+        ) from error
     if is_plain and has_mark(field, NULL_IS_ABSENT) and column.null_count:
-        return [ABSENT if is_null else value for value, is_null in zip(values, column.is_null().to_pylist(), strict=True)]
+        return [
+            ABSENT if is_null else value
+            for value, is_null in zip(values, column.is_null().to_pylist(), strict=True)
+        ]
     return values
 
 
 def to_records(columns: Mapping[str, Sequence[Any]], count: int) -> list[Record]:
-    records = [dict(zip(columns, values, strict=True)) for values in zip(*columns.values(), strict=True)] if columns else [{} for _ in range(count)]
+    records = (
+        [dict(zip(columns, values, strict=True)) for values in zip(*columns.values(), strict=True)]
+        if columns
+        else [{} for _ in range(count)]
+    )
     for name, values in columns.items():
         for record in itertools.compress(records, [value is ABSENT for value in values]):
             del record[name]
@@ -86,12 +115,22 @@ def to_records(columns: Mapping[str, Sequence[Any]], count: int) -> list[Record]
 
 
 def records_of(table: Any, is_plain: bool) -> list[Record]:
-    return to_records({field.name: values_of(column, field, is_plain) for field, column in zip(table.schema, table.columns, strict=True)}, len(table))
+    return to_records(
+        {
+            field.name: values_of(column, field, is_plain)
+            for field, column in zip(table.schema, table.columns, strict=True)
+        },
+        len(table),
+    )
 
 
 def _encoder(part: Any) -> arrow_types.Conversion | None:
     if extension_of(part) == arrow_types.ARRAY:
-        return (lambda value: {"data": to_ndarray(value).ravel(), "shape": tuple(value.shape)}) if pa.types.is_struct(part.storage_type) else to_ndarray
+        return (
+            (lambda value: {"data": to_ndarray(value).ravel(), "shape": tuple(value.shape)})
+            if pa.types.is_struct(part.storage_type)
+            else to_ndarray
+        )
     if extension_of(part) == arrow_types.OBJECT:
         import cloudpickle  # Only troupe.data has such columns, and it depends on this package.
 
@@ -102,7 +141,9 @@ def _encoder(part: Any) -> arrow_types.Conversion | None:
 def to_column(values: Sequence[Any], field: Any, is_plain: bool) -> Any:
     if extension_of(field.type) == FIXED_TENSOR:
         return tensors_of(np.stack([to_ndarray(value) for value in values]))
-    if is_plain and has_mark(field, NULL_IS_ABSENT) and extension_of(field.type) == arrow_types.JSON:  # Here, null is the text "null".
+    if (
+        is_plain and has_mark(field, NULL_IS_ABSENT) and extension_of(field.type) == arrow_types.JSON
+    ):  # Here, null is the text "null".
         return pa.array([None if value is ABSENT else encode_json(value) for value in values], field.type)
     values = [None if value is ABSENT else value for value in values]
     if encode := conversion_of_parts(field.type, _encoder):
@@ -134,26 +175,64 @@ class _Inference:
     def _of_arrays(self, values: list[Any], depth: int, has_nulls: bool) -> Any:
         arrays = list(map(to_ndarray, values))
         first = arrays[0]
-        if first.dtype.kind == "O" or any(one.dtype != first.dtype or (one.ndim == 1) != (first.ndim == 1) for one in arrays):
+        if first.dtype.kind == "O" or any(
+            one.dtype != first.dtype or (one.ndim == 1) != (first.ndim == 1) for one in arrays
+        ):
             return self.type_of([list(one) for one in arrays], None, depth, False)
         item = pa.from_numpy_dtype(first.dtype)
-        is_fixed = depth == 0 and not has_nulls and first.size > 0 and all(one.shape == first.shape for one in arrays)
-        return pa.fixed_shape_tensor(item, first.shape) if is_fixed else arrow_types.array_type(item, first.ndim == 1)
+        is_fixed = (
+            depth == 0
+            and not has_nulls
+            and first.size > 0
+            and all(one.shape == first.shape for one in arrays)
+        )
+        return (
+            pa.fixed_shape_tensor(item, first.shape)
+            if is_fixed
+            else arrow_types.array_type(item, first.ndim == 1)
+        )
 
     def _of_numbers(self, values: list[Any], kinds: set[type]) -> Any:
         if kinds == {int}:
             low, high = min(values), max(values)
-            return pa.int64() if -(2**63) <= low and high < 2**63 else pa.uint64() if low >= 0 and high < 2**64 else None
+            return (
+                pa.int64()
+                if -(2**63) <= low and high < 2**63
+                else pa.uint64()
+                if low >= 0 and high < 2**64
+                else None
+            )
         self.mixes_numbers |= int in kinds
         return pa.float64() if int not in kinds or self._may_mix_numbers else None
 
     def _of_objects(self, values: list[Any], hint: Any, depth: int, is_in_tool: bool) -> Any:
         keys = list(values[0])
         # For a chat template, the nulls in the struct of a tool count as absent keys.
-        if not keys or any(type(key) is not str for key in keys) or any(list(value) != keys or (is_in_tool and None in value.values()) for value in values):
+        if (
+            not keys
+            or any(type(key) is not str for key in keys)
+            or any(list(value) != keys or (is_in_tool and None in value.values()) for value in values)
+        ):
             return None
-        hints = {field.name: field.type for field in hint} if hint is not None and pa.types.is_struct(hint) else {}
-        return pa.struct([(key, self.type_of([value[key] for value in values], hints.get(key), depth + 1, is_in_tool or key == "arguments")) for key in keys])
+        hints = (
+            {field.name: field.type for field in hint}
+            if hint is not None and pa.types.is_struct(hint)
+            else {}
+        )
+        return pa.struct(
+            [
+                (
+                    key,
+                    self.type_of(
+                        [value[key] for value in values],
+                        hints.get(key),
+                        depth + 1,
+                        is_in_tool or key == "arguments",
+                    ),
+                )
+                for key in keys
+            ]
+        )
 
     def _regular_type(self, values: list[Any], hint: Any, depth: int, is_in_tool: bool) -> Any:
         present = [value for value in values if value is not None]
@@ -175,10 +254,14 @@ class _Inference:
             return pa.month_day_nano_interval()
         if kinds <= {list, tuple} and depth < MAX_DEPTH:
             item_hint = hint.value_type if hint is not None and arrow_types.is_list(hint) else None
-            return pa.list_(self.type_of(list(itertools.chain.from_iterable(present)), item_hint, depth + 1, is_in_tool))
+            return pa.list_(
+                self.type_of(list(itertools.chain.from_iterable(present)), item_hint, depth + 1, is_in_tool)
+            )
         if all(issubclass(kind, Mapping) for kind in kinds) and depth < MAX_DEPTH:
             return self._of_objects(present, hint, depth, is_in_tool)
-        is_uniform = len(kinds) == 1 and len({getattr(value, "tzinfo", None) is None for value in present}) == 1
+        is_uniform = (
+            len(kinds) == 1 and len({getattr(value, "tzinfo", None) is None for value in present}) == 1
+        )
         return pa.array(present).type if is_uniform and isinstance(present[0], SCALARS) else None
 
     def type_of(self, values: list[Any], hint: Any, depth: int, is_in_tool: bool) -> Any:
@@ -191,14 +274,22 @@ def _feature_marks(hint: Any, column_type: Any, values: Sequence[Any]) -> dict[b
     if hint is None or hint.type != column_type or not has_mark(hint, FEATURE):
         return {}
     feature = json.loads(hint.metadata[FEATURE])
-    labels = feature.get("names") if isinstance(feature, dict) and feature.get("_type") == "ClassLabel" else None
-    return {} if labels and any(isinstance(value, int) and value >= len(labels) for value in values) else {FEATURE: hint.metadata[FEATURE]}
+    labels = (
+        feature.get("names") if isinstance(feature, dict) and feature.get("_type") == "ClassLabel" else None
+    )
+    return (
+        {}
+        if labels and any(isinstance(value, int) and value >= len(labels) for value in values)
+        else {FEATURE: hint.metadata[FEATURE]}
+    )
 
 
 def _array_marks(column_type: Any, is_plain: bool) -> dict[bytes, bytes]:
     if is_plain:
         return {FROM_FUNCTION: b"true"} if arrow_types.array_layout(column_type) else {}
-    return {VECTOR: b"true"} if extension_of(column_type) == FIXED_TENSOR and len(column_type.shape) == 1 else {}
+    return (
+        {VECTOR: b"true"} if extension_of(column_type) == FIXED_TENSOR and len(column_type.shape) == 1 else {}
+    )
 
 
 def _infer(name: str, values: Sequence[Any], is_plain: bool, hint: Any) -> tuple[Any, Any]:
@@ -208,11 +299,17 @@ def _infer(name: str, values: Sequence[Any], is_plain: bool, hint: Any) -> tuple
     for may_mix_numbers in () if is_sparse and any(value is None for value in values) else (True, False):
         inference = _Inference(is_plain, may_mix_numbers)
         with contextlib.suppress(*conversion_errors()):
-            column_type = inference.type_of(nullable, hint and hint.type, 0, is_plain and name in ("tools", "arguments"))
+            column_type = inference.type_of(
+                nullable, hint and hint.type, 0, is_plain and name in ("tools", "arguments")
+            )
             is_mixed = is_plain and may_mix_numbers and inference.mixes_numbers
             more = {WHOLE_IS_INTEGER: b"true"} if is_mixed else _array_marks(column_type, is_plain)
-            field = pa.field(name, column_type, metadata=marks | more | _feature_marks(hint, column_type, values) or None)
-            if (column := fitted(values, field) if is_mixed else to_column(values, field, is_plain)) is not None:
+            field = pa.field(
+                name, column_type, metadata=marks | more | _feature_marks(hint, column_type, values) or None
+            )
+            if (
+                column := fitted(values, field) if is_mixed else to_column(values, field, is_plain)
+            ) is not None:
                 return field, column
     field = pa.field(name, arrow_types.irregular_type(is_plain), metadata=marks or None)
     return field, to_column(values, field, is_plain)
@@ -225,11 +322,21 @@ def column_of(name: str, values: Any, is_plain: bool, hint: Any = None) -> tuple
     if hasattr(values, "iloc"):
         if values.dtype != object:
             return column_of(name, pa.array(values, from_pandas=True), is_plain)
-        values = [None if is_missing else value for value, is_missing in zip(values, values.isna(), strict=True)]
-    elif is_array(values) and (values := to_ndarray(values)).dtype.kind != "O" and (values.ndim == 1 or values.size > 0):
+        values = [
+            None if is_missing else value for value, is_missing in zip(values, values.isna(), strict=True)
+        ]
+    elif (
+        is_array(values)
+        and (values := to_ndarray(values)).dtype.kind != "O"
+        and (values.ndim == 1 or values.size > 0)
+    ):
         with contextlib.suppress(*conversion_errors()):  # Arrow has no complex numbers.
             # Arrow would end a string at its first zero.
-            column = pa.array(values.tolist() if values.dtype.kind in "SU" else values) if values.ndim == 1 else tensors_of(values)
+            column = (
+                pa.array(values.tolist() if values.dtype.kind in "SU" else values)
+                if values.ndim == 1
+                else tensors_of(values)
+            )
             return pa.field(name, column.type, metadata=_array_marks(column.type, is_plain) or None), column
     return _infer(name, list(values), is_plain, hint if is_plain else None)
 
@@ -237,7 +344,9 @@ def column_of(name: str, values: Any, is_plain: bool, hint: Any = None) -> tuple
 def make_table(columns: Sequence[tuple[Any, Any]], count: int) -> Any:
     if not columns:
         return pa.table({"": pa.nulls(count)}).select([])
-    return pa.Table.from_arrays([column for _, column in columns], schema=pa.schema([field for field, _ in columns]))
+    return pa.Table.from_arrays(
+        [column for _, column in columns], schema=pa.schema([field for field, _ in columns])
+    )
 
 
 def without_metadata(table: Any) -> Any:
@@ -254,4 +363,7 @@ def to_columns(records: Sequence[Record], missing: Any) -> dict[str, list[Any]]:
 
 def table_of(records: Sequence[Record], is_plain: bool, hints: Mapping[str, Any] | None = None) -> Any:
     columns = to_columns(records, ABSENT if is_plain else None)
-    return make_table([column_of(name, values, is_plain, (hints or {}).get(name)) for name, values in columns.items()], len(records))
+    return make_table(
+        [column_of(name, values, is_plain, (hints or {}).get(name)) for name, values in columns.items()],
+        len(records),
+    )

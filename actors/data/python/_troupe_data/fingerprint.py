@@ -12,11 +12,15 @@ from typing import Any
 from .messages import InputError, Reply, Request
 
 MAX_FILES_PER_ARGUMENT = 10_000
-INITIAL_PATH = [Path(entry) for entry in sys.path[1:]]  # Steps can change sys.path, and its first entry is Troupe's.
+INITIAL_PATH = [
+    Path(entry) for entry in sys.path[1:]
+]  # Steps can change sys.path, and its first entry is Troupe's.
 
 
 def is_installed(path: Path) -> bool:
-    return path.is_relative_to(sysconfig.get_path("stdlib")) or any(part.endswith("-packages") for part in path.parts)
+    return path.is_relative_to(sysconfig.get_path("stdlib")) or any(
+        part.endswith("-packages") for part in path.parts
+    )
 
 
 def source_directory(step: Request) -> Path:
@@ -31,7 +35,9 @@ def module_files(name: str, roots: list[Path]) -> Iterator[Path]:
     for root in roots:
         for count in range(1, len(parts) + 1):
             path = root.joinpath(*parts[:count])
-            yield from (file for file in (path / "__init__.py", path.with_name(path.name + ".py")) if file.is_file())
+            yield from (
+                file for file in (path / "__init__.py", path.with_name(path.name + ".py")) if file.is_file()
+            )
 
 
 def imported_files(file: Path, source: bytes, roots: list[Path]) -> Iterator[Path]:
@@ -69,7 +75,9 @@ def sources_of(step: Request) -> dict[str, str]:
 
 
 def installed_packages() -> list[tuple[str, int]]:
-    return sorted((found.name, found.stat().st_mtime_ns) for entry in INITIAL_PATH for found in entry.glob("*.*-info"))
+    return sorted(
+        (found.name, found.stat().st_mtime_ns) for entry in INITIAL_PATH for found in entry.glob("*.*-info")
+    )
 
 
 def files_named_by(value: Any, directory: Path) -> Iterator[tuple[str, int, int]]:
@@ -91,4 +99,7 @@ def files_named_by(value: Any, directory: Path) -> Iterator[tuple[str, int, int]
 def fingerprint(step: Request, _: bytes) -> Reply:
     files = sorted(files_named_by(step["arguments"], Path(step["directory"])))
     state = [sys.version, installed_packages(), files]
-    return {"sources": sources_of(step), "environment": hashlib.sha256(json.dumps(state).encode()).hexdigest()}, b""
+    return {
+        "sources": sources_of(step),
+        "environment": hashlib.sha256(json.dumps(state).encode()).hexdigest(),
+    }, b""

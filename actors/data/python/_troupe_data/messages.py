@@ -58,7 +58,9 @@ def printable(text: str) -> str:
 
 def describe_error(error: BaseException) -> str:
     """Returns a short message for one record."""
-    return printable(str(error) if isinstance(error, InputError) else f"{type(error).__name__}: {error}")[:500]
+    return printable(str(error) if isinstance(error, InputError) else f"{type(error).__name__}: {error}")[
+        :500
+    ]
 
 
 def _to_json_value(value: Any) -> Any:
@@ -72,7 +74,9 @@ def _to_json_value(value: Any) -> Any:
         return dict(value)
     if hasattr(value, "tolist"):  # NumPy and PyTorch
         return value.tolist()
-    raise InputError(f"a record cannot hold a value of type {type(value).__name__}; return JSON values, bytes or arrays")
+    raise InputError(
+        f"a record cannot hold a value of type {type(value).__name__}; return JSON values, bytes or arrays"
+    )
 
 
 def _from_json_object(value: Record) -> Any:
@@ -84,7 +88,9 @@ def _from_json_object(value: Record) -> Any:
     return value
 
 
-_encode = json.JSONEncoder(ensure_ascii=False, check_circular=False, separators=(",", ":"), default=_to_json_value).encode
+_encode = json.JSONEncoder(
+    ensure_ascii=False, check_circular=False, separators=(",", ":"), default=_to_json_value
+).encode
 decode_json = json.JSONDecoder(object_hook=_from_json_object).decode
 
 
@@ -99,7 +105,9 @@ def dump_records(records: Iterable[Any]) -> bytes:
 
 def parse_lines(lines: Iterable[bytes]) -> list[Record]:
     text = b"[" + b",".join(lines) + b"]"
-    records: list[Record] = decode_json(text.decode()) if BYTES_KEY.encode() in text else json.loads(text.decode())
+    records: list[Record] = (
+        decode_json(text.decode()) if BYTES_KEY.encode() in text else json.loads(text.decode())
+    )
     return records
 
 

@@ -31,11 +31,22 @@ def load(name: str) -> tuple[Any, str, str]:
     except Exception as error:
         raise InputError(f"cannot load the tokenizer {name}: {describe_error(error)}") from error
     if len(tokenizer) <= len(tokenizer.added_tokens_decoder) + 1:
-        raise InputError(f"cannot load the tokenizer {name}: it has no vocabulary; is its tokenizer.json missing?")
+        raise InputError(
+            f"cannot load the tokenizer {name}: it has no vocabulary; is its tokenizer.json missing?"
+        )
     backend = getattr(tokenizer, "backend_tokenizer", None)
     definition = backend.to_str() if backend else ""
-    state = [transformers.__version__, definition or tokenizer.get_vocab(), tokenizer.chat_template, tokenizer.special_tokens_map]
-    return tokenizer, definition, hashlib.sha256(json.dumps(state, sort_keys=True, default=str).encode()).hexdigest()
+    state = [
+        transformers.__version__,
+        definition or tokenizer.get_vocab(),
+        tokenizer.chat_template,
+        tokenizer.special_tokens_map,
+    ]
+    return (
+        tokenizer,
+        definition,
+        hashlib.sha256(json.dumps(state, sort_keys=True, default=str).encode()).hexdigest(),
+    )
 
 
 def tokenizer_of(request: Request) -> Any:
@@ -51,14 +62,19 @@ def tokenizer_of(request: Request) -> Any:
 
 
 def plain_ids(tokenizer: Any, texts: list[str]) -> list[list[int]]:
-    return list(tokenizer(texts, add_special_tokens=False, return_attention_mask=False, verbose=False)["input_ids"])
+    return list(
+        tokenizer(texts, add_special_tokens=False, return_attention_mask=False, verbose=False)["input_ids"]
+    )
 
 
 def has_plain_special_tokens(tokenizer: Any) -> bool:
     """Returns whether a special token stands for exactly its text, wherever that occurs."""
     normalizes = tokenizer.backend_tokenizer.normalizer is not None
     special = [token for token in tokenizer.added_tokens_decoder.values() if token.special]
-    return not tokenizer.split_special_tokens and not any(token.lstrip or token.rstrip or token.single_word or (token.normalized and normalizes) for token in special)
+    return not tokenizer.split_special_tokens and not any(
+        token.lstrip or token.rstrip or token.single_word or (token.normalized and normalizes)
+        for token in special
+    )
 
 
 def describe(request: Request, _: bytes) -> Reply:
@@ -77,7 +93,9 @@ def describe(request: Request, _: bytes) -> Reply:
         "pad": tokenizer.pad_token_id,
         "has_chat_template": bool(tokenizer.chat_template),
         "prints_date": "strftime_now" in str(tokenizer.chat_template),
-        "special_tokens": [token.content for token in tokenizer.added_tokens_decoder.values() if token.special],
+        "special_tokens": [
+            token.content for token in tokenizer.added_tokens_decoder.values() if token.special
+        ],
         "added_tokens": [(index, token.content) for index, token in tokenizer.added_tokens_decoder.items()],
         "has_plain_special_tokens": bool(definition) and has_plain_special_tokens(tokenizer),
         "sample_ids": plain_ids(tokenizer, [request["sample"]])[0],
@@ -94,11 +112,20 @@ def texts_of_record(tokenizer: Any, record: Record, request: Request) -> list[Te
     if "text" in record:
         return [Text(record["text"], None)]
     if isinstance(prompt, str) and isinstance(completion, str):
-        return [Text(prompt + completion, [(len(prompt), len(prompt + completion))] if request["targets_only"] else None)]
+        return [
+            Text(
+                prompt + completion,
+                [(len(prompt), len(prompt + completion))] if request["targets_only"] else None,
+            )
+        ]
     if not (request["chat_template"] or tokenizer.chat_template):
         raise InputError(f"the tokenizer {request['tokenizer']} has no chat template; set chat_template")
     context = [] if "messages" in record else checked_messages(prompt, "prompt")
-    targets = checked_messages(record["messages"], "messages") if "messages" in record else checked_messages(completion, "completion")
+    targets = (
+        checked_messages(record["messages"], "messages")
+        if "messages" in record
+        else checked_messages(completion, "completion")
+    )
     options = {
         **request["template_arguments"],
         **without_nulls(parsed(record.get("chat_template_kwargs") or {}, "chat_template_kwargs")),
@@ -106,8 +133,12 @@ def texts_of_record(tokenizer: Any, record: Record, request: Request) -> list[Te
     }
     source = tokenizer.get_chat_template(request["chat_template"] or None, options["tools"])
     # Rows that concatenate all tokens cut conversations anywhere, so each conversation is in them once.
-    is_last_turn_only = request["is_last_turn_only"] or (not request["targets_only"] and request["max_length"] == 0)
-    return renderer_of(tokenizer, source, request["date"]).render(context + targets, len(context), options, request["targets_only"], is_last_turn_only)
+    is_last_turn_only = request["is_last_turn_only"] or (
+        not request["targets_only"] and request["max_length"] == 0
+    )
+    return renderer_of(tokenizer, source, request["date"]).render(
+        context + targets, len(context), options, request["targets_only"], is_last_turn_only
+    )
 
 
 def loss_mask(text: Text, offsets: list[tuple[int, int]]) -> bytearray:
@@ -126,10 +157,20 @@ def encode_texts(tokenizer: Any, texts: list[Text], ids: "array.array[int]", mas
     for at in range(0, len(texts), BATCH_SIZE):
         batch = texts[at : at + BATCH_SIZE]
         needs_offsets = any(text.spans is not None for text in batch)
-        encoded = tokenizer([text.text for text in batch], add_special_tokens=False, return_offsets_mapping=needs_offsets, return_attention_mask=False, verbose=False)
+        encoded = tokenizer(
+            [text.text for text in batch],
+            add_special_tokens=False,
+            return_offsets_mapping=needs_offsets,
+            return_attention_mask=False,
+            verbose=False,
+        )
         for index, (text, own_ids) in enumerate(zip(batch, encoded["input_ids"], strict=True)):
             ids.extend(own_ids)
-            masks += b"\1" * len(own_ids) if text.spans is None else loss_mask(text, encoded["offset_mapping"][index])
+            masks += (
+                b"\1" * len(own_ids)
+                if text.spans is None
+                else loss_mask(text, encoded["offset_mapping"][index])
+            )
             counts.append(len(own_ids))
     return counts
 
@@ -156,7 +197,12 @@ def describe_texts(results: list[list[Text] | str], details: Iterable[Any]) -> d
     rest = iter(details)
     notes = {note for result in results if isinstance(result, list) for text in result for note in text.notes}
     return {
-        "outcomes": [result if isinstance(result, str) else [(next(rest), text.is_chat, sorted(text.notes)) for text in result] for result in results],
+        "outcomes": [
+            result
+            if isinstance(result, str)
+            else [(next(rest), text.is_chat, sorted(text.notes)) for text in result]
+            for result in results
+        ],
         "warnings": [f"data: warning: {warning}" for note, warning in WARNINGS.items() if note in notes],
     }
 
@@ -166,10 +212,16 @@ def render(request: Request, payload: bytes) -> Reply:
     results, texts = texts_of(request, payload)
     parts = []
     for text in texts:
-        cuts = [0, *([0] if text.spans is None else itertools.chain.from_iterable(text.spans)), len(text.text)]
+        cuts = [
+            0,
+            *([0] if text.spans is None else itertools.chain.from_iterable(text.spans)),
+            len(text.text),
+        ]
         ordered: Iterable[int] = itertools.accumulate(cuts, max)
         parts.append([text.text[start:end].encode() for start, end in itertools.pairwise(ordered)])
-    return describe_texts(results, (list(map(len, some)) for some in parts)), b"".join(itertools.chain.from_iterable(parts))
+    return describe_texts(results, (list(map(len, some)) for some in parts)), b"".join(
+        itertools.chain.from_iterable(parts)
+    )
 
 
 def tokenize(request: Request, payload: bytes) -> Reply:
@@ -182,4 +234,6 @@ def tokenize(request: Request, payload: bytes) -> Reply:
 
 def decode(request: Request, _: bytes) -> Reply:
     tokenizer = tokenizer_of(request)
-    return {"texts": [tokenizer.decode(ids, clean_up_tokenization_spaces=False) for ids in request["ids"]]}, b""
+    return {
+        "texts": [tokenizer.decode(ids, clean_up_tokenization_spaces=False) for ids in request["ids"]]
+    }, b""

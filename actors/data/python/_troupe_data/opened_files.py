@@ -43,7 +43,9 @@ class OpenedFiles:
             return
         path = os.path.abspath(os.fsdecode(arguments[0] or "."))
         if event == "open" and arguments[2] & (os.O_WRONLY | os.O_RDWR):
-            OpenedFiles._watching._forget(path, os.path.dirname(path))  # What the function writes is not an input.
+            OpenedFiles._watching._forget(
+                path, os.path.dirname(path)
+            )  # What the function writes is not an input.
         else:
             OpenedFiles._watching._add(path)
 
@@ -53,7 +55,13 @@ class OpenedFiles:
             self.states.pop(path, None)
 
     def _add(self, path: str) -> None:
-        if path in self.states or path in self._written or path.startswith(SYSTEM_DIRECTORIES) or path.endswith((".py", ".pyc")) or is_installed(Path(path)):
+        if (
+            path in self.states
+            or path in self._written
+            or path.startswith(SYSTEM_DIRECTORIES)
+            or path.endswith((".py", ".pyc"))
+            or is_installed(Path(path))
+        ):
             return
         if len(self.states) < MAX_FILES:
             self.states[path] = state_of(path)
@@ -72,7 +80,13 @@ class OpenedFiles:
         finally:
             OpenedFiles._watching = None
             # The function itself has changed or removed these, as it does with the output of a subprocess.
-            self._forget(*(path for path, state in self.states.items() if path not in known and state_of(path) != state))
+            self._forget(
+                *(
+                    path
+                    for path, state in self.states.items()
+                    if path not in known and state_of(path) != state
+                )
+            )
 
     def changed_file(self) -> str | None:
         return next((path for path, state in self.states.items() if state_of(path) != state), None)

@@ -3,7 +3,18 @@
 import traceback
 from collections.abc import Callable
 
-from . import blocks, fingerprint, hub_datasets, model_files, model_tokenizer, table_reader, table_steps, table_writer, tokenizer_file, user_steps
+from . import (
+    blocks,
+    fingerprint,
+    hub_datasets,
+    model_files,
+    model_tokenizer,
+    table_reader,
+    table_steps,
+    table_writer,
+    tokenizer_file,
+    user_steps,
+)
 from .messages import InputError, MissingPackageError, Operation, Parts, PartsReply, Request, printable
 
 WITH_PAYLOAD: dict[str, Operation] = {

@@ -46,7 +46,9 @@ def reading(request: Request) -> Iterator[None]:
     try:
         yield
     except (pa.ArrowException, OSError, ValueError) as error:
-        raise InputError(f"{request['name']} is a corrupt or unsupported {'Parquet' if request['is_parquet'] else 'Arrow'} file: {error}") from error
+        raise InputError(
+            f"{request['name']} is a corrupt or unsupported {'Parquet' if request['is_parquet'] else 'Arrow'} file: {error}"
+        ) from error
 
 
 def parquet_batches(request: Request) -> Iterator[Any]:
@@ -57,8 +59,16 @@ def parquet_batches(request: Request) -> Iterator[Any]:
             group = file.metadata.row_group(number)
             rows = min(MAX_BLOCK_ROWS, group.num_rows * limit // max(group.total_byte_size, 1) + 1)
             # Pages that fell back to the plain encoding have about the size of their values.
-            chunks = [chunk for chunk in map(group.column, range(group.num_columns)) if chunk.has_dictionary_page and "BYTE_ARRAY" in chunk.physical_type]
-            if any((chunk.data_page_offset - chunk.dictionary_page_offset) * 2 > chunk.total_compressed_size and chunk.total_uncompressed_size * rows > 8 * limit for chunk in chunks):
+            chunks = [
+                chunk
+                for chunk in map(group.column, range(group.num_columns))
+                if chunk.has_dictionary_page and "BYTE_ARRAY" in chunk.physical_type
+            ]
+            if any(
+                (chunk.data_page_offset - chunk.dictionary_page_offset) * 2 > chunk.total_compressed_size
+                and chunk.total_uncompressed_size * rows > 8 * limit
+                for chunk in chunks
+            ):
                 rows = min(rows, DICTIONARY_ROWS)
             yield from file.iter_batches(rows, row_groups=[number], columns=columns, use_threads=False)
 
@@ -78,7 +88,9 @@ def list_units(request: Request, _: Parts) -> PartsReply:
         if not request["is_parquet"]:
             return {"sizes": [batch.get_total_buffer_size() for batch in arrow_batches(request["path"])]}, []
         metadata = parquet.read_metadata(request["path"])
-        return {"sizes": [metadata.row_group(number).total_byte_size for number in range(metadata.num_row_groups)]}, []
+        return {
+            "sizes": [metadata.row_group(number).total_byte_size for number in range(metadata.num_row_groups)]
+        }, []
 
 
 def with_features(table: Any) -> Any:
@@ -86,13 +98,23 @@ def with_features(table: Any) -> Any:
     features: dict[str, Any] = {}
     with contextlib.suppress(KeyError, TypeError, ValueError):
         features = dict(json.loads((table.schema.metadata or {})[b"huggingface"])["info"]["features"])
-    fields = [field.with_metadata({**(field.metadata or {}), FEATURE: json.dumps(features[field.name])}) if field.name in features else field for field in table.schema]
+    fields = [
+        field.with_metadata({**(field.metadata or {}), FEATURE: json.dumps(features[field.name])})
+        if field.name in features
+        else field
+        for field in table.schema
+    ]
     return make_table(list(zip(fields, table.columns, strict=True)), len(table))
 
 
 def with_vectors(table: Any) -> Any:
-    lists = [field for field in table.schema if has_mark(field, VECTOR) and pa.types.is_fixed_size_list(field.type)]
-    fields = [field.with_type(pa.fixed_shape_tensor(field.type.value_type, [field.type.list_size])) for field in lists]
+    lists = [
+        field for field in table.schema if has_mark(field, VECTOR) and pa.types.is_fixed_size_list(field.type)
+    ]
+    fields = [
+        field.with_type(pa.fixed_shape_tensor(field.type.value_type, [field.type.list_size]))
+        for field in lists
+    ]
     return with_columns(table, [(field, table[field.name].cast(field.type)) for field in fields])
 
 
@@ -100,15 +122,27 @@ def with_partition(table: Any, partitions: list[dict[str, Any]], is_plain: bool)
     """There is one partition for all rows, or one for each."""
     names = [name for name in dict.fromkeys(itertools.chain(*partitions)) if name not in table.column_names]
     added = [column_of(name, [partition.get(name) for partition in partitions], is_plain) for name in names]
-    return with_columns(table, [(field, column if len(column) == len(table) else pa.repeat(column[0], len(table))) for field, column in added])
+    return with_columns(
+        table,
+        [
+            (field, column if len(column) == len(table) else pa.repeat(column[0], len(table)))
+            for field, column in added
+        ],
+    )
 
 
 def blocks(request: Request) -> Iterator[Any]:
     pending: list[Any] = []
     size = count = 0
-    for batch in parquet_batches(request) if request["is_parquet"] else itertools.islice(arrow_batches(request["path"]), request["begin"], request["end"]):
+    for batch in (
+        parquet_batches(request)
+        if request["is_parquet"]
+        else itertools.islice(arrow_batches(request["path"]), request["begin"], request["end"])
+    ):
         if OBJECT in str(batch.schema):
-            raise InputError(f"{request['name']} has a column of pickled objects, which could run any code when it is read")
+            raise InputError(
+                f"{request['name']} has a column of pickled objects, which could run any code when it is read"
+            )
         batch.validate(full=not request["is_parquet"])
         table = pa.table(batch).select(select_columns(request, batch.schema.names))
         table_bytes = decoded_size(table)
@@ -140,7 +174,16 @@ def read_table(request: Request, _: Parts) -> PartsReply:
     if table is None:
         return send([], False)
     cursors[key, number + 1] = rest
-    return send([with_partition(with_features(table if request["is_plain"] else with_vectors(table)), [request["partition"]], request["is_plain"])], request["is_plain"])
+    return send(
+        [
+            with_partition(
+                with_features(table if request["is_plain"] else with_vectors(table)),
+                [request["partition"]],
+                request["is_plain"],
+            )
+        ],
+        request["is_plain"],
+    )
 
 
 def read_files(request: Request, parts: Parts) -> PartsReply:
@@ -148,6 +191,16 @@ def read_files(request: Request, parts: Parts) -> PartsReply:
     content = pa.array([bytes(part) for part in parts], pa.binary())
     table = pa.table({"bytes": content})
     if name := request["column"]:
-        media = pa.StructArray.from_arrays([content, pa.array(list(map(printable, request["paths"])))], ["bytes", "path"])
-        table = make_table([(pa.field(name, media.type, metadata={FEATURE: json.dumps({"_type": name.capitalize()})}), media)], len(media))
+        media = pa.StructArray.from_arrays(
+            [content, pa.array(list(map(printable, request["paths"])))], ["bytes", "path"]
+        )
+        table = make_table(
+            [
+                (
+                    pa.field(name, media.type, metadata={FEATURE: json.dumps({"_type": name.capitalize()})}),
+                    media,
+                )
+            ],
+            len(media),
+        )
     return send([with_partition(table, request["partitions"], request["is_plain"])], request["is_plain"])

@@ -17,8 +17,17 @@ def _without_struct_nulls(value: Any, value_type: Any, is_in_tool: bool) -> Any:
     """A struct has the members of all records, so each tool call has the arguments of the other tools as nulls."""
     if value is not None and pa.types.is_struct(value_type):
         fields = [field for field in value_type if not is_in_tool or value[field.name] is not None]
-        return {field.name: _without_struct_nulls(value[field.name], field.type, is_in_tool or field.name == "arguments") for field in fields}
-    return [_without_struct_nulls(item, value_type.value_type, is_in_tool) for item in value] if value is not None and is_list(value_type) else value
+        return {
+            field.name: _without_struct_nulls(
+                value[field.name], field.type, is_in_tool or field.name == "arguments"
+            )
+            for field in fields
+        }
+    return (
+        [_without_struct_nulls(item, value_type.value_type, is_in_tool) for item in value]
+        if value is not None and is_list(value_type)
+        else value
+    )
 
 
 def to_lines(request: Request, parts: Parts) -> PartsReply:
@@ -27,7 +36,9 @@ def to_lines(request: Request, parts: Parts) -> PartsReply:
     for field in table.schema if request["is_for_templates"] else ():
         if field.name == "tools" or "arguments: " in str(field.type):
             for record in (record for record in records if field.name in record):
-                record[field.name] = _without_struct_nulls(record[field.name], field.type, field.name == "tools")
+                record[field.name] = _without_struct_nulls(
+                    record[field.name], field.type, field.name == "tools"
+                )
     return {}, [dump_records(records)]
 
 
@@ -48,7 +59,13 @@ def merge(request: Request, parts: Parts) -> PartsReply:
     names = {name for record in records for name in record}
     found = {name: find_column(table.slice(0, 0), request["sources"].get(name, name)) for name in names}
     made = table_of(records, True, {name: _as_lists(source[0]) for name, source in found.items() if source})
-    kept = table.select([name for name in table.column_names if request["keeps_others"] and (name in names or name not in request["seen"])])
+    kept = table.select(
+        [
+            name
+            for name in table.column_names
+            if request["keeps_others"] and (name in names or name not in request["seen"])
+        ]
+    )
     return send([with_columns(kept, list(zip(made.schema, made.columns, strict=True)))], True)
 
 
@@ -67,7 +84,15 @@ def arrange_columns(request: Request, parts: Parts) -> PartsReply:
     table = receive_table(request, parts)
     if any(has_mark(table.schema.field(name), NULL_IS_ABSENT) for name in request["required"]):
         return {"parts": []}, []
-    return send([make_table([(table.schema.field(old).with_name(new), table[old]) for new, old in request["names"]], len(table))], True)
+    return send(
+        [
+            make_table(
+                [(table.schema.field(old).with_name(new), table[old]) for new, old in request["names"]],
+                len(table),
+            )
+        ],
+        True,
+    )
 
 
 def _scalar(value: Any, column_type: Any, path: str) -> Any:
@@ -76,11 +101,17 @@ def _scalar(value: Any, column_type: Any, path: str) -> Any:
             return pa.scalar(None, column_type) if value is None else pa.scalar(decimal.Decimal(str(value)))
         if pa.types.is_floating(column_type):
             return pa.scalar(float(value)).cast(column_type, safe=False).cast(pa.float64())
-        if pa.types.is_timestamp(column_type) and column_type.tz and not (value[10:].endswith("Z") or {"+", "-"} & set(value[10:])):
+        if (
+            pa.types.is_timestamp(column_type)
+            and column_type.tz
+            and not (value[10:].endswith("Z") or {"+", "-"} & set(value[10:]))
+        ):
             return pc.assume_timezone(pa.scalar(value).cast(pa.timestamp(column_type.unit)), column_type.tz)
         return pa.scalar(value if pa.types.is_duration(column_type) else str(value)).cast(column_type)
     except conversion_errors() as error:
-        raise InputError(f'filter: the field "{path}" has the type {column_type}, so it cannot be compared with {json.dumps(value)}') from error
+        raise InputError(
+            f'filter: the field "{path}" has the type {column_type}, so it cannot be compared with {json.dumps(value)}'
+        ) from error
 
 
 def satisfy(request: Request, parts: Parts) -> PartsReply:
@@ -91,7 +122,11 @@ def satisfy(request: Request, parts: Parts) -> PartsReply:
         return {}, []
     field, column = found
     kinds = (pa.types.is_temporal, pa.types.is_decimal, pa.types.is_float16, pa.types.is_float32)
-    if has_mark(field, NULL_IS_ABSENT) or not any(is_kind(field.type) for is_kind in kinds) or {"min_length", "max_length"} & condition.keys():
+    if (
+        has_mark(field, NULL_IS_ABSENT)
+        or not any(is_kind(field.type) for is_kind in kinds)
+        or {"min_length", "max_length"} & condition.keys()
+    ):
         return {}, []
     column = column.cast(pa.float64()) if pa.types.is_floating(field.type) else column
 
@@ -105,7 +140,11 @@ def satisfy(request: Request, parts: Parts) -> PartsReply:
                 listed = pc.or_(listed, column.is_null() if value is None else compared(pc.equal, value))
         return listed
 
-    passes = pc.and_not(is_listed("one_of"), is_listed("none_of")) if condition["one_of"] else pc.invert(is_listed("none_of"))
+    passes = (
+        pc.and_not(is_listed("one_of"), is_listed("none_of"))
+        if condition["one_of"]
+        else pc.invert(is_listed("none_of"))
+    )
     for key, kernel in (("min", pc.greater_equal), ("max", pc.less_equal)):
         passes = pc.and_(passes, compared(kernel, condition[key])) if key in condition else passes
     return {}, [bytes(passes.to_pylist())]
@@ -115,8 +154,16 @@ def sortable(column: Any) -> Any:
     """Arrow sorts and groups none of these types."""
     if pa.types.is_dictionary(column.type):
         return column.cast(column.type.value_type)
-    replacements = {pa.float16(): pa.float32(), pa.string_view(): pa.large_string(), pa.binary_view(): pa.large_binary()}
-    return column if extension_of(column.type) or column.type not in replacements else column.cast(replacements[column.type])
+    replacements = {
+        pa.float16(): pa.float32(),
+        pa.string_view(): pa.large_string(),
+        pa.binary_view(): pa.large_binary(),
+    }
+    return (
+        column
+        if extension_of(column.type) or column.type not in replacements
+        else column.cast(replacements[column.type])
+    )
 
 
 def order(request: Request, parts: Parts) -> PartsReply:
@@ -127,7 +174,9 @@ def order(request: Request, parts: Parts) -> PartsReply:
         if not (found := find_column(table, path)):
             if request["is_plain"]:
                 return {}, []
-            raise InputError(f'there is no column "{path}" to sort or group by (found: {", ".join(request["all_columns"])})')
+            raise InputError(
+                f'there is no column "{path}" to sort or group by (found: {", ".join(request["all_columns"])})'
+            )
         column = sortable(found[1])
         if request["is_plain"] and pa.types.is_floating(column.type):
             column = pc.if_else(pc.is_nan(column), None, column)
@@ -138,5 +187,7 @@ def order(request: Request, parts: Parts) -> PartsReply:
     except (pa.ArrowNotImplementedError, pa.ArrowTypeError, pa.ArrowInvalid) as error:
         if request["is_plain"]:
             return {}, []
-        raise InputError(f"cannot sort or group by {', '.join(request['fields'])}, whose values differ in type or have no order: {error}") from error
+        raise InputError(
+            f"cannot sort or group by {', '.join(request['fields'])}, whose values differ in type or have no order: {error}"
+        ) from error
     return {}, [indices.buffers()[1].slice(0, 8 * len(indices))]

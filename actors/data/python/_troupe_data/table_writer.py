@@ -29,7 +29,9 @@ def _as_lists(field: Any, column: Any) -> tuple[Any, Any]:
         lists = pa.list_(arrow_types.array_layout(field.type)[0])  # type: ignore[index]
         for _ in range(1, max((array.ndim for array in arrays if array is not None), default=1)):
             lists = pa.list_(lists)
-        return field.with_type(lists), pa.array([None if array is None else array.tolist() for array in arrays], lists)
+        return field.with_type(lists), pa.array(
+            [None if array is None else array.tolist() for array in arrays], lists
+        )
     nested = column.combine_chunks().storage.flatten()
     for size in reversed(field.type.shape):
         nested = pa.FixedSizeListArray.from_arrays(nested, size).cast(pa.list_(nested.type))
@@ -39,19 +41,36 @@ def _as_lists(field: Any, column: Any) -> tuple[Any, Any]:
 def _storable(field: Any, column: Any) -> tuple[Any, Any]:
     if has_mark(field, FROM_FUNCTION):  # Each reader of Parquet understands lists.
         field, column = _as_lists(field, column)
-        return field.with_metadata({key: value for key, value in field.metadata.items() if key != FROM_FUNCTION}), column
-    if has_mark(field, VECTOR) and extension_of(field.type) == FIXED_TENSOR:  # The datasets library cannot read Arrow's tensors.
+        return field.with_metadata(
+            {key: value for key, value in field.metadata.items() if key != FROM_FUNCTION}
+        ), column
+    if (
+        has_mark(field, VECTOR) and extension_of(field.type) == FIXED_TENSOR
+    ):  # The datasets library cannot read Arrow's tensors.
         return field.with_type(field.type.storage_type), column.cast(field.type.storage_type)
     try:
-        return column_of(field.name, values_of(column, field, False), True) if arrow_types.OBJECT in str(field.type) else (field, column)
+        return (
+            column_of(field.name, values_of(column, field, False), True)
+            if arrow_types.OBJECT in str(field.type)
+            else (field, column)
+        )
     except InputError as error:
         raise InputError(f'cannot write the column "{field.name}": {error}') from error
 
 
 def _file_schema(schema: Any) -> Any:
-    features = {field.name: json.loads(field.metadata[FEATURE]) for field in schema if has_mark(field, FEATURE)}
-    fields = [field.with_metadata({key: value for key, value in field.metadata.items() if key != FEATURE}) if field.name in features else field for field in schema]
-    return pa.schema(fields, {"huggingface": json.dumps({"info": {"features": features}})} if features else None)
+    features = {
+        field.name: json.loads(field.metadata[FEATURE]) for field in schema if has_mark(field, FEATURE)
+    }
+    fields = [
+        field.with_metadata({key: value for key, value in field.metadata.items() if key != FEATURE})
+        if field.name in features
+        else field
+        for field in schema
+    ]
+    return pa.schema(
+        fields, {"huggingface": json.dumps({"info": {"features": features}})} if features else None
+    )
 
 
 def _write_parquet(path: str, schema: Any, tables: Iterable[Any], request: Request) -> None:
@@ -77,9 +96,22 @@ def _rewrite(shards: Sequence[Sequence[str]], request: Request) -> None:
     schemas = {path: _schema_of(path) for paths in shards for path in paths}
 
     def convert(schema: Any) -> list[str]:
-        changed = [paths for paths in shards if len(paths) > 1 or not schemas[paths[0]].equals(schema, check_metadata=True)]
+        changed = [
+            paths
+            for paths in shards
+            if len(paths) > 1 or not schemas[paths[0]].equals(schema, check_metadata=True)
+        ]
         for paths in changed:
-            _write_parquet(f"{paths[0]}.new", schema, (conform(table, schema, request["is_plain"]) for path in paths for table in _row_groups(path)), request)
+            _write_parquet(
+                f"{paths[0]}.new",
+                schema,
+                (
+                    conform(table, schema, request["is_plain"])
+                    for path in paths
+                    for table in _row_groups(path)
+                ),
+                request,
+            )
         return [paths[0] for paths in changed]
 
     for path in with_common_schema(list(schemas.values()), request["is_plain"], pa.json_(), convert):
@@ -114,12 +146,27 @@ def _write_file(path: str, tables: Iterable[Any], request: Request) -> dict[str,
 
 def _partitions(table: Any, names: list[str]) -> Iterator[tuple[str, Any]]:
     if missing := [name for name in names if name not in table.column_names]:
-        raise InputError(f"partition_cols must name columns ({', '.join(table.column_names)}), got {missing[0]}")
-    keys = pa.table([*(sortable(table[name]) for name in names), pa.array(range(len(table)))], [*map(str, range(len(names))), "row"])
+        raise InputError(
+            f"partition_cols must name columns ({', '.join(table.column_names)}), got {missing[0]}"
+        )
+    keys = pa.table(
+        [*(sortable(table[name]) for name in names), pa.array(range(len(table)))],
+        [*map(str, range(len(names))), "row"],
+    )
     groups = keys.group_by(keys.column_names[:-1], use_threads=False).aggregate([("row", "list")])
-    for *values, rows in zip(*(pc.cast(groups[key], pa.string()).to_pylist() for key in keys.column_names[:-1]), groups["row_list"], strict=True):
+    for *values, rows in zip(
+        *(pc.cast(groups[key], pa.string()).to_pylist() for key in keys.column_names[:-1]),
+        groups["row_list"],
+        strict=True,
+    ):
         quoted = [NULL_PARTITION if value is None else urllib.parse.quote(value, safe="") for value in values]
-        yield "/".join(f"{urllib.parse.quote(name, safe='')}={value}" for name, value in zip(names, quoted, strict=True)), take(table.drop_columns(names), rows.values)
+        yield (
+            "/".join(
+                f"{urllib.parse.quote(name, safe='')}={value}"
+                for name, value in zip(names, quoted, strict=True)
+            ),
+            take(table.drop_columns(names), rows.values),
+        )
 
 
 @contextlib.contextmanager
@@ -133,11 +180,23 @@ def _writing(request: Request) -> Iterator[None]:
 
 def write_table(request: Request, parts: Parts) -> PartsReply:
     """Writes the inputs to `path` with a number, and replies with a description of each file."""
-    tables = (as_table(receive(description, parts, request["is_plain"]), request["is_plain"]) for description in request["inputs"])
+    tables = (
+        as_table(receive(description, parts, request["is_plain"]), request["is_plain"])
+        for description in request["inputs"]
+    )
     with _writing(request):
         names = request["partition_cols"]
-        contents = ((directory, [rows]) for table in tables for directory, rows in _partitions(table, names)) if names else [("", tables)]
-        return {"files": [{"directory": directory, **_write_file(f"{request['path']}{number}", some, request)} for number, (directory, some) in enumerate(contents)]}, []
+        contents = (
+            ((directory, [rows]) for table in tables for directory, rows in _partitions(table, names))
+            if names
+            else [("", tables)]
+        )
+        return {
+            "files": [
+                {"directory": directory, **_write_file(f"{request['path']}{number}", some, request)}
+                for number, (directory, some) in enumerate(contents)
+            ]
+        }, []
 
 
 def unify_shards(request: Request, _: Parts) -> PartsReply:

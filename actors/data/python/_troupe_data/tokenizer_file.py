@@ -19,7 +19,10 @@ def load(digest: str, definition: bytes) -> Reply:
     tokenizer.no_truncation()
     tokenizer.encode_special_tokens = True
     loaded_files[digest] = tokenizer
-    added = [[token.content, number, token.special] for number, token in sorted(tokenizer.get_added_tokens_decoder().items())]
+    added = [
+        [token.content, number, token.special]
+        for number, token in sorted(tokenizer.get_added_tokens_decoder().items())
+    ]
     return {"vocab_size": max(tokenizer.get_vocab().values(), default=-1) + 1, "added": added}, b""
 
 

@@ -21,17 +21,27 @@ from .opened_files import MAX_FILES, OpenedFiles, State, state_of
 Function = Callable[..., Any]
 MAX_SENT_FUNCTIONS = 16
 
-opened_files: dict[str, OpenedFiles] = collections.defaultdict(OpenedFiles)  # By the directory of the steps, or the ID of a sent step.
+opened_files: dict[str, OpenedFiles] = collections.defaultdict(
+    OpenedFiles
+)  # By the directory of the steps, or the ID of a sent step.
 loaded_functions: dict[str, Function] = {}
 sent_functions: dict[str, Function] = {}
 loaded_sources: dict[str, str] = {}  # The hash of each file.
-imported: dict[str, tuple[str, State]] = {}  # The modules that the functions of troupe.data have imported, and their files.
+imported: dict[
+    str, tuple[str, State]
+] = {}  # The modules that the functions of troupe.data have imported, and their files.
 checked_modules = set(sys.modules)
 
 
 def user_traceback(error: Exception) -> str:
-    frames = [frame for frame in traceback.extract_tb(error.__traceback__) if os.path.dirname(frame.filename) != os.path.dirname(__file__)]
-    return "".join(traceback.format_list(frames) + traceback.format_exception_only(type(error), error)).rstrip()
+    frames = [
+        frame
+        for frame in traceback.extract_tb(error.__traceback__)
+        if os.path.dirname(frame.filename) != os.path.dirname(__file__)
+    ]
+    return "".join(
+        traceback.format_list(frames) + traceback.format_exception_only(type(error), error)
+    ).rstrip()
 
 
 @functools.cache
@@ -49,11 +59,19 @@ def load_function(step: Request) -> Function:
     os.chdir(step["directory"])
     sys.path.insert(0, str(source_directory(step)))
     try:
-        module = load_file(Path(step["directory"], place)) if place.endswith(".py") else importlib.import_module(place)
+        module = (
+            load_file(Path(step["directory"], place))
+            if place.endswith(".py")
+            else importlib.import_module(place)
+        )
         if not callable(getattr(module, name, None)):
             raise InputError(f"{place} has no function or class named {name}")
         target = getattr(module, name)
-        function: Function = target(**step["arguments"]) if inspect.isclass(target) else functools.partial(target, **step["arguments"])
+        function: Function = (
+            target(**step["arguments"])
+            if inspect.isclass(target)
+            else functools.partial(target, **step["arguments"])
+        )
         return function
     except InputError:
         raise
@@ -75,7 +93,9 @@ def sent_function(step: Request) -> Function:
             oldest = next(iter(sent_functions))
             del sent_functions[oldest]
             opened_files.pop(oldest, None)
-        for name in [name for name, (file, state) in imported.items() if state_of(file) != state]:  # A new worker would have the new code.
+        for name in [
+            name for name, (file, state) in imported.items() if state_of(file) != state
+        ]:  # A new worker would have the new code.
             del imported[name]
             sys.modules.pop(name, None)
             checked_modules.discard(name)
@@ -92,7 +112,9 @@ def function_of(step: Request) -> Function:
         sys.exit(f"data: {changed} has changed")  # Only a new process forgets what it has read.
     if key not in loaded_functions:
         if sources_of(step) != step["sources"]:
-            raise InputError(f"the code of {step['target']} changed during the run, or differs between nodes; run the pipeline again")
+            raise InputError(
+                f"the code of {step['target']} changed during the run, or differs between nodes; run the pipeline again"
+            )
         if any(loaded_sources.setdefault(file, digest) != digest for file, digest in step["sources"].items()):
             sys.exit(f"data: {step['target']} has changed")  # Only a new process reloads all modules.
         with watching(step):
@@ -105,7 +127,11 @@ def new_modules() -> Iterator[tuple[str, str]]:
     for name in set(sys.modules) - checked_modules:
         checked_modules.add(name)
         module = sys.modules.get(name)
-        file = vars(module).get("__file__") if type(module) is types.ModuleType and not name.startswith("_") else None
+        file = (
+            vars(module).get("__file__")
+            if type(module) is types.ModuleType and not name.startswith("_")
+            else None
+        )
         if isinstance(file, str) and file not in loaded_sources and not is_installed(Path(file)):
             yield name, file
 
@@ -117,7 +143,12 @@ def dependencies_of(step: Request) -> dict[str, Any]:
         imported.update({name: (file, state_of(file)) for name, file in new_modules()})
         states = opened.states | dict(imported.values()) if step["is_cached"] else {}
         return {"warnings": [], "opened_files": [[path, *state] for path, state in states.items()]}
-    warnings = [f"data: {step['target']} imports {file}; the cache notices its changes only if it is listed in depends_on" for _, file in new_modules()]
+    warnings = [
+        f"data: {step['target']} imports {file}; the cache notices its changes only if it is listed in depends_on"
+        for _, file in new_modules()
+    ]
     if opened.untracked:
-        warnings.append(f"data: {step['target']} reads more than {MAX_FILES} files; the cache notices changes of the others only if they are listed in depends_on")
+        warnings.append(
+            f"data: {step['target']} reads more than {MAX_FILES} files; the cache notices changes of the others only if they are listed in depends_on"
+        )
     return {"warnings": warnings, "opened_files": [[path, *state] for path, state in opened.states.items()]}

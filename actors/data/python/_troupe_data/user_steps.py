@@ -19,7 +19,9 @@ MAX_CONCURRENT_CALLS = 16
 ROWS_AT_ONCE = 256
 MAX_SHOWN_BYTES = 1 << 16  # Of an array or a file in a row that is set aside.
 
-suspended_generators: dict[str, Iterator[Any]] = {}  # By the ID of a step, whose next request continues with the same batch.
+suspended_generators: dict[
+    str, Iterator[Any]
+] = {}  # By the ID of a step, whose next request continues with the same batch.
 
 
 @functools.cache
@@ -62,7 +64,9 @@ def _size_of(value: Any) -> int:
 def _has_arrays(value: Any) -> bool:
     if isinstance(value, dict | list):
         return any(map(_has_arrays, value.values() if isinstance(value, dict) else value[:1]))
-    return hasattr(value, "dtype") and (is_array(value) or str(value.dtype) not in ("bool", "float64", "int64"))
+    return hasattr(value, "dtype") and (
+        is_array(value) or str(value.dtype) not in ("bool", "float64", "int64")
+    )
 
 
 @functools.cache
@@ -94,25 +98,47 @@ class _Run:
 
     @property
     def is_over(self) -> bool:
-        return self._size >= self._step["block_bytes"] or bool(self.failures and not self._step["allows_failures"])
+        return self._size >= self._step["block_bytes"] or bool(
+            self.failures and not self._step["allows_failures"]
+        )
 
     def _fail(self, index: int, error: BaseException) -> None:
-        if not isinstance(error, Exception) or (isinstance(error, MemoryError) and self._step["role"] != "map_batches"):
+        if not isinstance(error, Exception) or (
+            isinstance(error, MemoryError) and self._step["role"] != "map_batches"
+        ):
             raise error
         self.first_error = self.first_error or error
         (record,) = as_records(self._rows[index : index + 1], True)
-        shown = {name: f"<{_size_of(value)} bytes>" if not isinstance(value, str) and _size_of(value) > MAX_SHOWN_BYTES else value for name, value in record.items()}
+        shown = {
+            name: f"<{_size_of(value)} bytes>"
+            if not isinstance(value, str) and _size_of(value) > MAX_SHOWN_BYTES
+            else value
+            for name, value in record.items()
+        }
         try:
             text = dump_records([shown]).decode().rstrip()
         except InputError:
             text = printable(repr(shown))
-        self.failures.append((index, describe_error(error) if isinstance(error, InputError) else f"{self._name}: {describe_error(error)}", text))
+        self.failures.append(
+            (
+                index,
+                describe_error(error)
+                if isinstance(error, InputError)
+                else f"{self._name}: {describe_error(error)}",
+                text,
+            )
+        )
 
     def _as_record(self, value: Any) -> Record:
         if not isinstance(value, Mapping):
             raise InputError(f"{self._name} must give a dict for each record, got {type(value).__name__}")
         # The function may fill the same array again.
-        return {name: to_ndarray(item).copy() if type(item).__name__ in ("ndarray", "Tensor") and item.ndim else item for name, item in value.items()}
+        return {
+            name: to_ndarray(item).copy()
+            if type(item).__name__ in ("ndarray", "Tensor") and item.ndim
+            else item
+            for name, item in value.items()
+        }
 
     def _records_from(self, record: Record, result: Any) -> list[Record]:
         if self._step["role"] == "filter":
@@ -131,7 +157,15 @@ class _Run:
             return
         columns = to_columns(records, ABSENT if self._is_plain else None)
         source = None if is_from_lines else source
-        self.outputs.append(make_table([result_column(name, values, source, "rows", self._is_plain) for name, values in columns.items()], len(records)))
+        self.outputs.append(
+            make_table(
+                [
+                    result_column(name, values, source, "rows", self._is_plain)
+                    for name, values in columns.items()
+                ],
+                len(records),
+            )
+        )
 
     def _call_on_rows(self, records: list[Record]) -> Iterator[tuple[Record, Any]]:
         """Yields each record with its result or its exception."""
@@ -154,7 +188,9 @@ class _Run:
     def run_on_rows(self) -> None:
         made: list[Record] = []
         while self.consumed < len(self._rows) and not self.is_over:
-            for record, result in self._call_on_rows(as_records(self._rows[self.consumed : self.consumed + ROWS_AT_ONCE], self._is_plain)):
+            for record, result in self._call_on_rows(
+                as_records(self._rows[self.consumed : self.consumed + ROWS_AT_ONCE], self._is_plain)
+            ):
                 try:
                     if isinstance(result, BaseException):
                         raise result
@@ -176,19 +212,39 @@ class _Run:
         """In a pipeline file, the columns are added to the records."""
         columns, count = columns_of_batch(result, self._name)
         if count != len(rows):
-            raise InputError(f"{self._name} returned columns with {count} values for {len(rows)} records; to change the number of records, return a list of records")
-        if isinstance(rows, list) and isinstance(result, Mapping) and not _needs_table(columns) and not any(hasattr(one, "null_count") for one in columns.values()):
-            added = to_records({name: values.tolist() if hasattr(values, "tolist") else values for name, values in columns.items()}, count)
-            return self._add_records([record | fields for record, fields in zip(as_records(rows, True), added, strict=True)], None)
+            raise InputError(
+                f"{self._name} returned columns with {count} values for {len(rows)} records; to change the number of records, return a list of records"
+            )
+        if (
+            isinstance(rows, list)
+            and isinstance(result, Mapping)
+            and not _needs_table(columns)
+            and not any(hasattr(one, "null_count") for one in columns.values())
+        ):
+            added = to_records(
+                {
+                    name: values.tolist() if hasattr(values, "tolist") else values
+                    for name, values in columns.items()
+                },
+                count,
+            )
+            return self._add_records(
+                [record | fields for record, fields in zip(as_records(rows, True), added, strict=True)], None
+            )
         table = as_table(rows, True)
         added_table = table_of_batch(result, self._name, table, self._step["batch_format"], True)
-        return self.outputs.append(with_columns(table, list(zip(added_table.schema, added_table.columns, strict=True))))
+        return self.outputs.append(
+            with_columns(table, list(zip(added_table.schema, added_table.columns, strict=True)))
+        )
 
     def _add_batch(self, result: Any, rows: Rows, start: int) -> None:
         if not self._is_plain:
             self.outputs.append(table_of_batch(result, self._name, rows, self._step["batch_format"]))
         elif isinstance(result, list):
-            self._add_records(list(map(self._as_record, result)), None if isinstance(rows, list) else rows if len(result) == len(rows) else rows[:0])
+            self._add_records(
+                list(map(self._as_record, result)),
+                None if isinstance(rows, list) else rows if len(result) == len(rows) else rows[:0],
+            )
         else:
             self._add_columns(result, rows)
         output = self.outputs[-1]
@@ -207,7 +263,13 @@ class _Run:
         earlier = suspended_generators.pop(self._step.get("id", ""), None)
         if (results := earlier if self._step.get("continues") else None) is None:
             is_lines = isinstance(rows, list) and batch_format == "lists"
-            batch = to_columns(as_records(rows, True), None) if is_lines else to_batch(as_table(rows, self._is_plain), batch_format, not self._step.get("is_zero_copy"))
+            batch = (
+                to_columns(as_records(rows, True), None)
+                if is_lines
+                else to_batch(
+                    as_table(rows, self._is_plain), batch_format, not self._step.get("is_zero_copy")
+                )
+            )
         outputs, sources = len(self.outputs), len(self.sources)
         while True:
             self._own_last_output()
@@ -231,7 +293,9 @@ class _Run:
             if self.is_over and not self._step["allows_failures"]:
                 suspended_generators[self._step["id"]] = results
                 return False
-        return self._call_on_batch(start, count // 2) and self._call_on_batch(start + count // 2, count - count // 2)
+        return self._call_on_batch(start, count // 2) and self._call_on_batch(
+            start + count // 2, count - count // 2
+        )
 
     def run_on_batches(self) -> None:
         while self.consumed < len(self._rows) and not self.is_over:
@@ -245,8 +309,16 @@ def run_step(step: Request, parts: Parts) -> PartsReply:
     with watching(step):
         run.run_on_batches() if step["role"] == "map_batches" else run.run_on_rows()
     sources = None if run.sources == list(range(run.consumed)) else run.sources
-    fields: dict[str, Any] = {"consumed": run.consumed, "filtered": run.filtered, "sources": sources, "failures": run.failures, **dependencies_of(step)}
-    fields, buffers = send([join(run.outputs, step["is_plain"])] if run.sources else [], step["is_plain"], **fields)
+    fields: dict[str, Any] = {
+        "consumed": run.consumed,
+        "filtered": run.filtered,
+        "sources": sources,
+        "failures": run.failures,
+        **dependencies_of(step),
+    }
+    fields, buffers = send(
+        [join(run.outputs, step["is_plain"])] if run.sources else [], step["is_plain"], **fields
+    )
     if error := run.first_error:
         fields["traceback"] = "" if isinstance(error, InputError) else printable(user_traceback(error))
         buffers += [step["pickle_error"](error)] if "pickle_error" in step else []

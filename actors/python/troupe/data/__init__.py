@@ -10,15 +10,38 @@ import importlib.util as _util
 
 from .._ray_import import FINDER as _FINDER
 
-if _util.find_spec("pyarrow") is None and not _FINDER.answers_ray:  # Libraries such as Modin import ray.data without using it.
-    raise ModuleNotFoundError("troupe.data needs the package pyarrow; run `pip install 'troupe-cluster[data]'`", name="pyarrow")
+if (
+    _util.find_spec("pyarrow") is None and not _FINDER.answers_ray
+):  # Libraries such as Modin import ray.data without using it.
+    raise ModuleNotFoundError(
+        "troupe.data needs the package pyarrow; run `pip install 'troupe-cluster[data]'`", name="pyarrow"
+    )
 
 from . import aggregate, datasource, expressions
 from ._engine import Schema
 from ._functions import ActorPoolStrategy, TaskPoolStrategy
 from ._outputs import SaveMode
-from ._sources import (from_arrow, from_arrow_refs, from_huggingface, from_items, from_numpy, from_numpy_refs, from_pandas, from_pandas_refs, from_torch, range,
-                       range_tensor, read_audio, read_binary_files, read_csv, read_hub, read_images, read_json, read_parquet, read_text)
+from ._sources import (
+    from_arrow,
+    from_arrow_refs,
+    from_huggingface,
+    from_items,
+    from_numpy,
+    from_numpy_refs,
+    from_pandas,
+    from_pandas_refs,
+    from_torch,
+    range,
+    range_tensor,
+    read_audio,
+    read_binary_files,
+    read_csv,
+    read_hub,
+    read_images,
+    read_json,
+    read_parquet,
+    read_text,
+)
 from .context import DataContext, ExecutionOptions, ExecutionResources
 from .dataset import Dataset, MaterializedDataset
 from .datasource import FileShuffleConfig
@@ -26,8 +49,38 @@ from .grouped_data import GroupedData
 from .iterator import DataIterator
 
 __all__ = [
-    "ActorPoolStrategy", "DataContext", "DataIterator", "Dataset", "ExecutionOptions", "ExecutionResources", "FileShuffleConfig", "GroupedData",
-    "MaterializedDataset", "SaveMode", "Schema", "TaskPoolStrategy", "aggregate", "datasource", "expressions", "from_arrow", "from_arrow_refs",
-    "from_huggingface", "from_items", "from_numpy", "from_numpy_refs", "from_pandas", "from_pandas_refs", "from_torch", "range", "range_tensor", "read_audio",
-    "read_binary_files", "read_csv", "read_hub", "read_images", "read_json", "read_parquet", "read_text",
+    "ActorPoolStrategy",
+    "DataContext",
+    "DataIterator",
+    "Dataset",
+    "ExecutionOptions",
+    "ExecutionResources",
+    "FileShuffleConfig",
+    "GroupedData",
+    "MaterializedDataset",
+    "SaveMode",
+    "Schema",
+    "TaskPoolStrategy",
+    "aggregate",
+    "datasource",
+    "expressions",
+    "from_arrow",
+    "from_arrow_refs",
+    "from_huggingface",
+    "from_items",
+    "from_numpy",
+    "from_numpy_refs",
+    "from_pandas",
+    "from_pandas_refs",
+    "from_torch",
+    "range",
+    "range_tensor",
+    "read_audio",
+    "read_binary_files",
+    "read_csv",
+    "read_hub",
+    "read_images",
+    "read_json",
+    "read_parquet",
+    "read_text",
 ]

@@ -22,8 +22,19 @@ from .context import DataContext
 CONSTANTS: dict[str, int] = json.loads(_native.data_constants)
 LOG_INTERVAL_SECONDS = 60  # Without a terminal.
 # These options tune Ray's executor, and change no result. Only the steps with a user's function apply those that reserve workers.
-HINTS = ("udf_modifying_row_count", "scheduling_strategy", "max_retries", "max_restarts", "max_task_retries", "max_concurrency", "max_calls",
-         "compute", "concurrency", "num_cpus", "memory")
+HINTS = (
+    "udf_modifying_row_count",
+    "scheduling_strategy",
+    "max_retries",
+    "max_restarts",
+    "max_task_retries",
+    "max_concurrency",
+    "max_calls",
+    "compute",
+    "concurrency",
+    "num_cpus",
+    "memory",
+)
 
 Range = tuple[Any, int, int]  # A block, the first row and the number of rows.
 Selection = list[Range]
@@ -31,13 +42,19 @@ Selection = list[Range]
 
 def answer(text: str, parts: list[Any], load: Callable[[], Any] | None) -> tuple[str, list[Any]]:
     """Runs an operation of the engine in this process."""
-    fields, buffers = operations.answer({**json.loads(text), "load": load, "pickle_error": _pickle}, iter(parts))
+    fields, buffers = operations.answer(
+        {**json.loads(text), "load": load, "pickle_error": _pickle}, iter(parts)
+    )
     return json.dumps(fields), buffers
 
 
 def refuse(callee: str, arguments: Mapping[str, Any]) -> None:
     arguments = {**arguments, **(arguments.get("ray_remote_args") or {}), "ray_remote_args": None}
-    if given := [name for name, value in arguments.items() if value is not None and value is not False and name not in HINTS]:
+    if given := [
+        name
+        for name, value in arguments.items()
+        if value is not None and value is not False and name not in HINTS
+    ]:
         raise TypeError(f"{callee}() of troupe.data does not support the argument {given[0]}")
 
 
@@ -82,15 +99,22 @@ class Description:
 
     def __init__(self, plan: Plan, context: DataContext, is_resumable: bool = False) -> None:
         if not 0 <= context.max_dropped_fraction <= 1:
-            raise ValueError(f"max_dropped_fraction must be from 0 to 1, got {context.max_dropped_fraction!r}")
+            raise ValueError(
+                f"max_dropped_fraction must be from 0 to 1, got {context.max_dropped_fraction!r}"
+            )
         errors = {
-            "max_dropped_fraction": context.max_dropped_fraction or float(context.max_errored_blocks != 0), "max_bad_blocks": context.max_errored_blocks or -1,
+            "max_dropped_fraction": context.max_dropped_fraction or float(context.max_errored_blocks != 0),
+            "max_bad_blocks": context.max_errored_blocks or -1,
             "bad_records_path": os.fspath(context.bad_records_path or ""),
         }
         # Only a user's function is worth the spreading of a small input.
-        of_user = [step.settings for step in plan.steps if step.make_function and "is_internal" not in step.settings]
+        of_user = [
+            step.settings for step in plan.steps if step.make_function and "is_internal" not in step.settings
+        ]
         # Without a batch_size, a function expects a table from memory in one piece.
-        takes_blocks = any(settings["role"] == "map_batches" and "batch_size" not in settings for settings in of_user)
+        takes_blocks = any(
+            settings["role"] == "map_batches" and "batch_size" not in settings for settings in of_user
+        )
         is_spread = of_user and not (takes_blocks and plan.blocks and not plan.has_loose_rows)
         self.paths, self.blocks = list(plan.paths), plan.blocks
         self.inputs = [Description(one, context, is_resumable) for one in plan.inputs]
@@ -105,14 +129,24 @@ class Description:
         settings, make_function = dict(step.settings), step.make_function
         if is_resumable and make_function:
             settings["fingerprint"], make_function = identify(make_function, step.placement.get("variables"))
-        return json.dumps({"kind": CONSTANTS[step.kind], "name": step.name, "settings": settings, "placement": step.placement, "is_pool": step.is_pool}), make_function
+        return json.dumps(
+            {
+                "kind": CONSTANTS[step.kind],
+                "name": step.name,
+                "settings": settings,
+                "placement": step.placement,
+                "is_pool": step.is_pool,
+            }
+        ), make_function
 
     def show(self, line: str) -> None:
         now = time.monotonic()
         if not self._is_shown or now - self._began < 0.5:
             return
         if sys.stderr.isatty() or "ipykernel" in sys.modules:
-            line = line[: os.get_terminal_size(sys.stderr.fileno()).columns - 1 if sys.stderr.isatty() else None]
+            line = line[
+                : os.get_terminal_size(sys.stderr.fileno()).columns - 1 if sys.stderr.isatty() else None
+            ]
             print(f"\r{line:{self._width}}", end="", file=sys.stderr, flush=True)
             self._width = len(line)
         elif now - self._logged >= LOG_INTERVAL_SECONDS:
@@ -130,11 +164,19 @@ class Description:
             for note, count in notes.items() if name == "read" else ():
                 print(f"data: read {count} rows {note}", file=sys.stderr)
         if "example" in report:
-            print(f"data: set aside {report['bad_rows']} rows. The first is {report['example']}", file=sys.stderr)
+            print(
+                f"data: set aside {report['bad_rows']} rows. The first is {report['example']}",
+                file=sys.stderr,
+            )
         total = sum(step[3] for step in report["steps"]) or 1
-        lines = [f"{name}: {before} -> {after} rows, {seconds:.2f} s in tasks ({seconds / total:.0%})" for name, before, after, seconds, _ in report["steps"]]
+        lines = [
+            f"{name}: {before} -> {after} rows, {seconds:.2f} s in tasks ({seconds / total:.0%})"
+            for name, before, after, seconds, _ in report["steps"]
+        ]
         slowest = max(report["steps"], key=lambda step: float(step[3]))[0]
-        return "\n".join([*lines, f"The run took {time.monotonic() - self._began:.2f} s. The slowest step is {slowest}."])
+        return "\n".join(
+            [*lines, f"The run took {time.monotonic() - self._began:.2f} s. The slowest step is {slowest}."]
+        )
 
 
 def run(plan: Plan, context: DataContext, on_statistics: Callable[[str], object]) -> Iterator[Selection]:
@@ -157,8 +199,13 @@ def count_rows(selection: Iterable[Range]) -> int:
 
 def open_selection(selection: Selection) -> Any:
     """Returns a table that shares the memory of the object store."""
-    opened = {id(block): blocks.open_table(_native.open_block(block)) for block in {id(block): block for block, _, _ in selection}.values()}
-    return schemas.concatenate([opened[id(block)].slice(first, count) for block, first, count in selection], False)
+    opened = {
+        id(block): blocks.open_table(_native.open_block(block))
+        for block in {id(block): block for block, _, _ in selection}.values()
+    }
+    return schemas.concatenate(
+        [opened[id(block)].slice(first, count) for block, first, count in selection], False
+    )
 
 
 def store(tables: Iterable[Any]) -> tuple[Selection, ...]:
@@ -208,4 +255,6 @@ class Schema:
 
     def __repr__(self) -> str:
         rows = [("Column", "Type"), ("------", "----"), *zip(self.names, self.types, strict=True)]
-        return "\n".join(f"{name:{max(len(one) for one, _ in rows)}}  {column_type}" for name, column_type in rows)
+        return "\n".join(
+            f"{name:{max(len(one) for one, _ in rows)}}  {column_type}" for name, column_type in rows
+        )

@@ -59,7 +59,9 @@ class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
             return tuple, ((value.co_code, value.co_consts, value.co_names, value.co_varnames),)
         reduced = super().reducer_override(value)
         is_class_by_value = isinstance(value, type) and isinstance(reduced, tuple) and len(reduced) == 6
-        return (tuple, ((value.__qualname__, value.__bases__),), *reduced[2:]) if is_class_by_value else reduced  # Without its random ID.
+        return (
+            (tuple, ((value.__qualname__, value.__bases__),), *reduced[2:]) if is_class_by_value else reduced
+        )  # Without its random ID.
 
 
 def _digest_of(value: Any, texts: set[str]) -> str:
@@ -71,7 +73,11 @@ def _digest_of(value: Any, texts: set[str]) -> str:
 
 def _project_sources() -> list[bytes]:
     """A function of a module is pickled by its name, so all modules of the project count."""
-    modules = (module for name, module in list(sys.modules.items()) if type(module) is types.ModuleType and name.partition(".")[0] not in ("troupe", "_troupe_data"))
+    modules = (
+        module
+        for name, module in list(sys.modules.items())
+        if type(module) is types.ModuleType and name.partition(".")[0] not in ("troupe", "_troupe_data")
+    )
     files = {vars(module).get("__file__") for module in modules if module is not sys.modules.get("__main__")}
     sources = []
     for file in sorted(Path(file) for file in files if isinstance(file, str)):
@@ -83,8 +89,16 @@ def _project_sources() -> list[bytes]:
 def _files_named_by(texts: set[str]) -> list[str]:
     """A directory stands for its files, as that of a model does. Empty files are markers, not inputs."""
     paths = {os.path.abspath(text) for text in texts if os.path.exists(text)}
-    directories = [path for path in paths if os.path.isdir(path) and not Path.cwd().is_relative_to(path) and os.access(path, os.R_OK)]
-    paths.update(os.path.join(directory, name) for directory in directories for name in os.listdir(directory)[:MAX_FILES])
+    directories = [
+        path
+        for path in paths
+        if os.path.isdir(path) and not Path.cwd().is_relative_to(path) and os.access(path, os.R_OK)
+    ]
+    paths.update(
+        os.path.join(directory, name)
+        for directory in directories
+        for name in os.listdir(directory)[:MAX_FILES]
+    )
     return sorted(path for path in paths if os.path.isfile(path) and os.path.getsize(path))
 
 
@@ -99,12 +113,22 @@ def _after_opening(files: list[str], make_function: Callable[[], Any]) -> Any:
 def identify(make_function: Callable[[], Any], variables: object) -> tuple[str, Callable[[], Any]]:
     """Returns the fingerprint, and a `make_function` whose results also depend on the files that its code and its arguments name."""
     sources = _project_sources()
-    quoted = {os.fsdecode(text) for source in sources if b"\0" not in source for text in re.findall(rb"""["']([\w./-]+)["']""", source)}
+    quoted = {
+        os.fsdecode(text)
+        for source in sources
+        if b"\0" not in source
+        for text in re.findall(rb"""["']([\w./-]+)["']""", source)
+    }
     texts = {text for text in quoted if os.path.splitext(text)[1]}
     named_variables = [(name, os.environ[name]) for name in sorted(quoted & os.environ.keys())]
     try:
-        digest = _digest_of([make_function, variables, named_variables, sources, sys.version, installed_packages()], texts)
+        digest = _digest_of(
+            [make_function, variables, named_variables, sources, sys.version, installed_packages()], texts
+        )
     except Exception as error:
-        print(f"data: an interrupted run could not be resumed, because a function has no fingerprint: {error!r}", file=sys.stderr)
+        print(
+            f"data: an interrupted run could not be resumed, because a function has no fingerprint: {error!r}",
+            file=sys.stderr,
+        )
         return secrets.token_hex(16), make_function
     return digest, functools.partial(_after_opening, _files_named_by(texts), make_function)

@@ -31,12 +31,18 @@ class _Groups:
     def __init__(self, keys: Sequence[str], table: Any) -> None:
         require_columns(table, keys)
         self.table = table
-        self._keys = {f"key {index}": _as_key(table[key]) for index, key in enumerate(keys)} or {"key": pa.repeat(0, len(table))}
+        self._keys = {f"key {index}": _as_key(table[key]) for index, key in enumerate(keys)} or {
+            "key": pa.repeat(0, len(table))
+        }
         self._names = keys
 
     def _grouped(self, more: dict[str, Any], aggregations: list[Any]) -> Any:
         table = pa.table({**self._keys, **more, "row": np.arange(len(self.table))})
-        return table.group_by(list(self._keys), use_threads=False).aggregate([*aggregations, ("row", "min")]).sort_by("row_min")
+        return (
+            table.group_by(list(self._keys), use_threads=False)
+            .aggregate([*aggregations, ("row", "min")])
+            .sort_by("row_min")
+        )
 
     def reduce(self, column: Any, kernel: str, options: Any = None) -> Any:
         return self._grouped({"value": column}, [("value", kernel, options)])[f"value_{kernel}"]
@@ -51,8 +57,15 @@ class AggregateFn:
 
     `init(key)` starts the state of a group, to which `accumulate_row` or `accumulate_block` adds rows. `merge` joins two states."""
 
-    def __init__(self, init: Callable[[Any], Any], merge: Callable[[Any, Any], Any], name: str, accumulate_row: Callable[[Any, Any], Any] | None = None,
-                 accumulate_block: Callable[[Any, Any], Any] | None = None, finalize: Callable[[Any], Any] | None = None) -> None:
+    def __init__(
+        self,
+        init: Callable[[Any], Any],
+        merge: Callable[[Any, Any], Any],
+        name: str,
+        accumulate_row: Callable[[Any, Any], Any] | None = None,
+        accumulate_block: Callable[[Any, Any], Any] | None = None,
+        finalize: Callable[[Any], Any] | None = None,
+    ) -> None:
         if (accumulate_row is None) == (accumulate_block is None):
             raise ValueError("an AggregateFn needs either accumulate_row or accumulate_block")
         self.name = name
@@ -64,19 +77,30 @@ class AggregateFn:
         for index, rows in enumerate(groups.reduce(np.arange(len(groups.table)), "list")):
             key, group = tuple(column[index] for column in keys), groups.table.take(rows.values)
             state = init(key[0] if len(key) == 1 else key or None)
-            states.append(cloudpickle.dumps(add_block(state, group) if add_block else functools.reduce(add_row, columns.records_of(group, False), state)))
+            states.append(
+                cloudpickle.dumps(
+                    add_block(state, group)
+                    if add_block
+                    else functools.reduce(add_row, columns.records_of(group, False), state)
+                )
+            )
         return [pa.array(states, pa.large_binary())]
 
     def _merge(self, groups: _Groups, partials: list[Any]) -> Any:
         *_, merge, finalize = self._steps
-        states = [functools.reduce(merge, map(cloudpickle.loads, some)) for some in groups.reduce(partials[0], "list").to_pylist()]
+        states = [
+            functools.reduce(merge, map(cloudpickle.loads, some))
+            for some in groups.reduce(partials[0], "list").to_pylist()
+        ]
         return columns.column_of(self.name, list(map(finalize, states)) if finalize else states, False)[1]
 
 
 class _BuiltIn(AggregateFn):
     kernel = ""
 
-    def __init__(self, on: str | None = None, ignore_nulls: bool = True, alias_name: str | None = None) -> None:
+    def __init__(
+        self, on: str | None = None, ignore_nulls: bool = True, alias_name: str | None = None
+    ) -> None:
         self.on, self.ignore_nulls = on, ignore_nulls
         self.name = alias_name or f"{type(self).__name__.lower().replace('absmax', 'abs_max')}({on or ''})"
 
@@ -96,17 +120,28 @@ class _BuiltIn(AggregateFn):
 
     def _merge(self, groups: _Groups, partials: list[Any]) -> Any:
         result = self._result(groups, partials[1:])
-        return result if self.ignore_nulls else pc.if_else(pc.equal(groups.reduce(partials[0], "sum"), 0), result, None)
+        return (
+            result
+            if self.ignore_nulls
+            else pc.if_else(pc.equal(groups.reduce(partials[0], "sum"), 0), result, None)
+        )
 
 
 class Count(_BuiltIn):
     """The number of rows. With `on` and `ignore_nulls`, only those count in which that column is not null."""
 
-    def __init__(self, on: str | None = None, ignore_nulls: bool = False, alias_name: str | None = None) -> None:
+    def __init__(
+        self, on: str | None = None, ignore_nulls: bool = False, alias_name: str | None = None
+    ) -> None:
         super().__init__(on, ignore_nulls, alias_name)
 
     def _partial(self, groups: _Groups) -> list[Any]:
-        return [groups.reduce(self._column(groups) if self.on and self.ignore_nulls else pa.repeat(0, len(groups.table)), "count")]
+        return [
+            groups.reduce(
+                self._column(groups) if self.on and self.ignore_nulls else pa.repeat(0, len(groups.table)),
+                "count",
+            )
+        ]
 
     def _merge(self, groups: _Groups, partials: list[Any]) -> Any:
         return groups.reduce(partials[0], "sum")
@@ -119,7 +154,12 @@ class Sum(_BuiltIn):
 
     def _values(self, groups: _Groups, column: Any) -> list[Any]:
         """A sum of 64 bits could wrap around."""
-        return super()._values(groups, column.cast(pa.decimal128(_SUM_DIGITS)) if pa.types.is_integer(column.type) and column.type.bit_width == 64 else column)
+        return super()._values(
+            groups,
+            column.cast(pa.decimal128(_SUM_DIGITS))
+            if pa.types.is_integer(column.type) and column.type.bit_width == 64
+            else column,
+        )
 
     def _result(self, groups: _Groups, partials: list[Any]) -> Any:
         total = super()._result(groups, partials)
@@ -160,40 +200,71 @@ class Mean(_BuiltIn):
 class Std(Mean):
     """The standard deviation of the column `on`, with `ddof` fewer degrees of freedom than values."""
 
-    def __init__(self, on: str | None = None, ddof: int = 1, ignore_nulls: bool = True, alias_name: str | None = None) -> None:
+    def __init__(
+        self, on: str | None = None, ddof: int = 1, ignore_nulls: bool = True, alias_name: str | None = None
+    ) -> None:
         super().__init__(on, ignore_nulls, alias_name)
         self.ddof = ddof
 
     def _values(self, groups: _Groups, column: Any) -> list[Any]:
-        return [*super()._values(groups, column), groups.reduce(column.cast(pa.float64(), safe=False), "variance")]
+        return [
+            *super()._values(groups, column),
+            groups.reduce(column.cast(pa.float64(), safe=False), "variance"),
+        ]
 
     def _result(self, groups: _Groups, partials: list[Any]) -> Any:
         """Each block adds its own variance, and the distance of its mean from that of the group. The table is sorted by the groups."""
         sums, counts, variances = partials
         blocks_of_group = groups.reduce(counts, "count").to_numpy()
-        means = super()._result(groups, partials).take(np.repeat(np.arange(len(blocks_of_group)), blocks_of_group))
-        squares = pc.multiply(counts, pc.add(variances, pc.power(pc.subtract(pc.divide(sums, counts), means), 2)))
-        freedom = pc.max_element_wise(pc.subtract(groups.reduce(counts, "sum"), self.ddof), 0).cast(pa.float64())
+        means = (
+            super()
+            ._result(groups, partials)
+            .take(np.repeat(np.arange(len(blocks_of_group)), blocks_of_group))
+        )
+        squares = pc.multiply(
+            counts, pc.add(variances, pc.power(pc.subtract(pc.divide(sums, counts), means), 2))
+        )
+        freedom = pc.max_element_wise(pc.subtract(groups.reduce(counts, "sum"), self.ddof), 0).cast(
+            pa.float64()
+        )
         return pc.sqrt(pc.divide(groups.reduce(squares, "sum"), freedom))
 
 
 class Unique(_BuiltIn):
     """A list of the distinct values in the column `on`."""
 
-    def __init__(self, on: str | None = None, ignore_nulls: bool = False, alias_name: str | None = None) -> None:
+    def __init__(
+        self, on: str | None = None, ignore_nulls: bool = False, alias_name: str | None = None
+    ) -> None:
         super().__init__(on, ignore_nulls, alias_name)
 
     def _partial(self, groups: _Groups) -> list[Any]:
-        return [groups.reduce(self._column(groups), "distinct", pc.CountOptions("only_valid" if self.ignore_nulls else "all"))]
+        return [
+            groups.reduce(
+                self._column(groups),
+                "distinct",
+                pc.CountOptions("only_valid" if self.ignore_nulls else "all"),
+            )
+        ]
 
     def _merge(self, groups: _Groups, partials: list[Any]) -> Any:
         lists = partials[0].combine_chunks()
-        return pa.array([pc.unique(lists[start:end].flatten()) for start, end in itertools.pairwise(group_starts(groups._names, groups.table))], lists.type)
+        return pa.array(
+            [
+                pc.unique(lists[start:end].flatten())
+                for start, end in itertools.pairwise(group_starts(groups._names, groups.table))
+            ],
+            lists.type,
+        )
 
 
 def reduce_block(keys: Sequence[str], aggregates: Sequence[AggregateFn], table: Any) -> Any:
     groups = _Groups(keys, table)
-    partials = {f"partial result {index} {part}": column for index, one in enumerate(aggregates) for part, column in enumerate(one._partial(groups))}
+    partials = {
+        f"partial result {index} {part}": column
+        for index, one in enumerate(aggregates)
+        for part, column in enumerate(one._partial(groups))
+    }
     return pa.table(groups.keys() | partials)
 
 
@@ -202,6 +273,17 @@ def merge_partials(keys: Sequence[str], aggregates: Sequence[AggregateFn], table
     groups = _Groups(keys, table)
     results = groups.keys()
     for index, one in enumerate(aggregates):
-        name = next(name for number in itertools.count(1) if (name := one.name if number == 1 else f"{one.name}_{number}") not in results)
-        results[name] = one._merge(groups, [table[partial] for partial in table.column_names if partial.startswith(f"partial result {index} ")])
+        name = next(
+            name
+            for number in itertools.count(1)
+            if (name := one.name if number == 1 else f"{one.name}_{number}") not in results
+        )
+        results[name] = one._merge(
+            groups,
+            [
+                table[partial]
+                for partial in table.column_names
+                if partial.startswith(f"partial result {index} ")
+            ],
+        )
     return pa.table(results)

@@ -33,7 +33,10 @@ class ExecutionOptions:
 
     def __setattr__(self, name: str, value: Any) -> None:
         if isinstance(value, ExecutionResources) and vars(value):
-            print(f"data: ExecutionOptions.{name} has no effect; limit a step with its argument concurrency", file=sys.stderr)
+            print(
+                f"data: ExecutionOptions.{name} has no effect; limit a step with its argument concurrency",
+                file=sys.stderr,
+            )
         object.__setattr__(self, name, value)
 
 
@@ -64,5 +67,8 @@ class DataContext:
     def __setattr__(self, name: str, value: Any) -> None:
         """Ray's many other settings tune its own executor."""
         if name not in self.__dataclass_fields__ and not hasattr(self, name):
-            print(f"data: DataContext.{name} has no effect; the settings are {', '.join(field.name for field in dataclasses.fields(self))}", file=sys.stderr)
+            print(
+                f"data: DataContext.{name} has no effect; the settings are {', '.join(field.name for field in dataclasses.fields(self))}",
+                file=sys.stderr,
+            )
         object.__setattr__(self, name, value)

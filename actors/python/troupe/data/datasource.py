@@ -41,15 +41,30 @@ class Partitioning:
 
     def _values_of(self, path: str) -> list[str]:
         base = os.fspath(self.base_dir or "")
-        parts = os.path.relpath(os.path.dirname(path), base if "://" in base else os.path.abspath(base)).split("/")
+        parts = os.path.relpath(
+            os.path.dirname(path), base if "://" in base else os.path.abspath(base)
+        ).split("/")
         if len(parts) != len(self.field_names or ()) or parts[0] in (".", ".."):
-            raise InputError(f"each file must be {len(self.field_names or ())} directories below {base}, one for each of the field_names, got {path}")
+            raise InputError(
+                f"each file must be {len(self.field_names or ())} directories below {base}, one for each of the field_names, got {path}"
+            )
         return parts
 
     def _apply(self, path_field: str, keeps_path: bool, table: Any) -> Any:
         if self.style == PartitionStyle.DIRECTORY:
             values = zip(*map(self._values_of, table[path_field].to_pylist()), strict=True)
-            table = schemas.with_columns(table, [columns.column_of(name, some, False) for name, some in zip(self.field_names or (), values, strict=True)])
+            table = schemas.with_columns(
+                table,
+                [
+                    columns.column_of(name, some, False)
+                    for name, some in zip(self.field_names or (), values, strict=True)
+                ],
+            )
             table = table if keeps_path else table.drop_columns(path_field)
-        types = {name: {int: pa.int64(), float: pa.float64(), bool: pa.bool_(), str: pa.string()}[kind] for name, kind in (self.field_types or {}).items()}
-        return schemas.with_columns(table, [(pa.field(name, kind), table[name].cast(kind)) for name, kind in types.items()])
+        types = {
+            name: {int: pa.int64(), float: pa.float64(), bool: pa.bool_(), str: pa.string()}[kind]
+            for name, kind in (self.field_types or {}).items()
+        }
+        return schemas.with_columns(
+            table, [(pa.field(name, kind), table[name].cast(kind)) for name, kind in types.items()]
+        )

@@ -34,19 +34,39 @@ class GroupedData:
         """Brings all rows of a group into the same block."""
         if not self._keys:
             return dataset.repartition(1)
-        return dataset._then(Step("sort", "groupby", {"fields": self._keys, "descending": [False] * len(self._keys)}, {"keeps_groups": True}))
+        return dataset._then(
+            Step(
+                "sort",
+                "groupby",
+                {"fields": self._keys, "descending": [False] * len(self._keys)},
+                {"keeps_groups": True},
+            )
+        )
 
     def aggregate(self, *aggs: AggregateFn) -> Dataset:
         """Returns a row for each group, with its keys and a column for each aggregate."""
         if not all(isinstance(one, AggregateFn) for one in aggs):
             raise TypeError(f"aggregate() takes instances of troupe.data.aggregate.AggregateFn, got {aggs!r}")
         partials = self._dataset._then(table_step("aggregate", aggregate.reduce_block, self._keys, aggs))
-        return self._gathered(partials)._then(table_step("merge aggregates", aggregate.merge_partials, self._keys, aggs))
+        return self._gathered(partials)._then(
+            table_step("merge aggregates", aggregate.merge_partials, self._keys, aggs)
+        )
 
-    def map_groups(self, fn: Callable[..., Any], *, batch_format: str | None = "default", zero_copy_batch: bool = False, **options: Any) -> Dataset:
+    def map_groups(
+        self,
+        fn: Callable[..., Any],
+        *,
+        batch_format: str | None = "default",
+        zero_copy_batch: bool = False,
+        **options: Any,
+    ) -> Dataset:
         """Calls `fn` with each group as one batch, which must fit in a worker's memory. An exception always fails the run."""
         wrap = functools.partial(_tables.map_groups, self._keys, check_batch_format(batch_format))
-        return self._gathered(self._dataset)._then(function_step("map_batches", fn, options, "map_groups", wrap, batch_format="pyarrow", is_indivisible=True))
+        return self._gathered(self._dataset)._then(
+            function_step(
+                "map_batches", fn, options, "map_groups", wrap, batch_format="pyarrow", is_indivisible=True
+            )
+        )
 
     def _of_columns(self, kind: Callable[..., AggregateFn], on: Columns, **options: Any) -> Dataset:
         names = as_names(on) or [name for name in self._dataset.columns() or () if name not in self._keys]

@@ -90,9 +90,13 @@ def _to_tensors(torch: Any, dtypes: Any, batch: dict[str, Any]) -> dict[str, Any
     tensors = {}
     for name, array in batch.items():
         try:
-            tensor = torch.from_numpy(np.stack(array) if array.dtype == object else array if array.flags.writeable else array.copy())
+            tensor = torch.from_numpy(
+                np.stack(array) if array.dtype == object else array if array.flags.writeable else array.copy()
+            )
         except (TypeError, ValueError) as error:
-            raise TypeError(f'the column "{name}" cannot become a tensor ({error}); drop it, or pass a collate_fn') from error
+            raise TypeError(
+                f'the column "{name}" cannot become a tensor ({error}); drop it, or pass a collate_fn'
+            ) from error
         dtype = dtypes.get(name) if isinstance(dtypes, Mapping) else dtypes
         tensors[name] = tensor if dtype is None else tensor.to(dtype)
     return tensors
@@ -103,7 +107,11 @@ def _moved(torch: Any, device: Any, pin_memory: bool, value: Any) -> Any:
         return (value.pin_memory() if pin_memory else value).to(device, non_blocking=pin_memory)
     if isinstance(value, Mapping):
         return {name: _moved(torch, device, pin_memory, item) for name, item in value.items()}
-    return type(value)(_moved(torch, device, pin_memory, item) for item in value) if type(value) in (list, tuple) else value
+    return (
+        type(value)(_moved(torch, device, pin_memory, item) for item in value)
+        if type(value) in (list, tuple)
+        else value
+    )
 
 
 class DataIterator(abc.ABC):
@@ -129,31 +137,76 @@ class DataIterator(abc.ABC):
         """Runs one epoch, and keeps its rows in the object stores."""
         return self._source()._of_blocks(self._selections())
 
-    def _batches(self, batch_size: int | None, batch_format: str, drop_last: bool, buffer_size: int | None, seed: int | None) -> Iterator[Any]:
+    def _batches(
+        self,
+        batch_size: int | None,
+        batch_format: str,
+        drop_last: bool,
+        buffer_size: int | None,
+        seed: int | None,
+    ) -> Iterator[Any]:
         tables: Iterator[Any] = map(open_selection, self._selections())
         tables = _shuffled(tables, max(buffer_size, batch_size or 1), seed) if buffer_size else tables
         for table in _in_groups(tables, batch_size, drop_last) if batch_size else tables:
             size = batch_size or len(table)
             # Converting a whole block once is faster, unless a null would change the dtype of the other batches.
-            arrays = batches.to_batch(table, "numpy") if batch_format == "numpy" and not any(column.null_count for column in table.columns) else None
+            arrays = (
+                batches.to_batch(table, "numpy")
+                if batch_format == "numpy" and not any(column.null_count for column in table.columns)
+                else None
+            )
             for start in range(0, len(table), size):
-                yield {name: array[start : start + size] for name, array in arrays.items()} if arrays else batches.to_batch(table[start : start + size], batch_format)
+                yield (
+                    {name: array[start : start + size] for name, array in arrays.items()}
+                    if arrays
+                    else batches.to_batch(table[start : start + size], batch_format)
+                )
 
-    def iter_batches(self, *, prefetch_batches: int = 1, batch_size: int | None = 256, batch_format: str | None = "default", drop_last: bool = False,
-                     local_shuffle_buffer_size: int | None = None, local_shuffle_seed: int | None = None) -> Iterable[Any]:
+    def iter_batches(
+        self,
+        *,
+        prefetch_batches: int = 1,
+        batch_size: int | None = 256,
+        batch_format: str | None = "default",
+        drop_last: bool = False,
+        local_shuffle_buffer_size: int | None = None,
+        local_shuffle_seed: int | None = None,
+    ) -> Iterable[Any]:
         """Yields the rows in batches.
 
         A batch is a dict of NumPy arrays, a pandas DataFrame or a pyarrow Table. Tasks always work ahead, whatever `prefetch_batches` is."""
         size = None if batch_size is None else check_count("batch_size", batch_size)
-        return _Repeatable(functools.partial(self._batches, size, check_batch_format(batch_format), drop_last, local_shuffle_buffer_size, local_shuffle_seed))
+        return _Repeatable(
+            functools.partial(
+                self._batches,
+                size,
+                check_batch_format(batch_format),
+                drop_last,
+                local_shuffle_buffer_size,
+                local_shuffle_seed,
+            )
+        )
 
     def iter_rows(self) -> Iterable[dict[str, Any]]:
         """Yields each row as a dict."""
-        return _Repeatable(lambda: (row for table in map(open_selection, self._selections()) for start in range(0, len(table), ROWS_AT_ONCE)
-                                    for row in columns.records_of(table[start : start + ROWS_AT_ONCE], False)))
+        return _Repeatable(
+            lambda: (
+                row
+                for table in map(open_selection, self._selections())
+                for start in range(0, len(table), ROWS_AT_ONCE)
+                for row in columns.records_of(table[start : start + ROWS_AT_ONCE], False)
+            )
+        )
 
-    def iter_torch_batches(self, *, dtypes: Any = None, device: Any = "auto", collate_fn: Callable[[Any], Any] | None = None, pin_memory: bool = False,
-                           **options: Any) -> Iterable[Any]:
+    def iter_torch_batches(
+        self,
+        *,
+        dtypes: Any = None,
+        device: Any = "auto",
+        collate_fn: Callable[[Any], Any] | None = None,
+        pin_memory: bool = False,
+        **options: Any,
+    ) -> Iterable[Any]:
         """Yields dicts of tensors, or what `collate_fn` makes of each batch, on the device. The other options are those of iter_batches()."""
         import torch
 
@@ -161,7 +214,11 @@ class DataIterator(abc.ABC):
             raise ValueError("collate_fn cannot be combined with dtypes; convert the tensors in it")
         if device == "auto":
             training = sys.modules.get("troupe.train._session")
-            device = f"cuda:{training.running[0].gpus[0]}" if training and training.running and training.running[0].gpus else None
+            device = (
+                f"cuda:{training.running[0].gpus[0]}"
+                if training and training.running and training.running[0].gpus
+                else None
+            )
         convert = collate_fn or functools.partial(_to_tensors, torch, dtypes)
         source = self.iter_batches(batch_format=getattr(collate_fn, "batch_format", "numpy"), **options)
         if device is None and not pin_memory:
@@ -172,11 +229,15 @@ class DataIterator(abc.ABC):
 class _Epoch:
     """Deals the rows of one run in rounds, so that what a rank gets does not depend on the speed of the others."""
 
-    def __init__(self, selections: Iterator[Selection], count: int, is_equal: bool, on_left_out: Callable[[int], None]) -> None:
+    def __init__(
+        self, selections: Iterator[Selection], count: int, is_equal: bool, on_left_out: Callable[[int], None]
+    ) -> None:
         self._selections, self._is_equal, self._on_left_out = selections, is_equal, on_left_out
         self._rest: list[Selection] = []
         self._error: Exception | None = None
-        self.queues: dict[int, collections.deque[Selection]] = {rank: collections.deque() for rank in range(count)}
+        self.queues: dict[int, collections.deque[Selection]] = {
+            rank: collections.deque() for rank in range(count)
+        }
         self._count = count
 
     def _deal(self) -> bool:
@@ -222,7 +283,10 @@ class _Dealer:
         if rows not in self._reported_counts:
             self._reported_counts.add(rows)
             last = "row" if rows == 1 else f"{rows} rows"
-            print(f"data: streaming_split(equal=True) leaves out the last {last} of an epoch, so that all splits or training ranks get equally many", file=sys.stderr)
+            print(
+                f"data: streaming_split(equal=True) leaves out the last {last} of an epoch, so that all splits or training ranks get equally many",
+                file=sys.stderr,
+            )
 
     def join(self, rank: int) -> int:
         """Ends the rank's part in an earlier epoch, and returns the number of its next one."""
@@ -254,11 +318,18 @@ class _SplitIterator(DataIterator):
         return self._dataset
 
     def _selections(self) -> Iterator[Selection]:
-        if (loading := sys.modules.get("torch.utils.data")) and getattr(loading.get_worker_info(), "num_workers", 1) > 1:
-            raise RuntimeError("the workers of a DataLoader cannot share a split; use num_workers=0, and do the work in map() or map_batches()")
+        if (loading := sys.modules.get("torch.utils.data")) and getattr(
+            loading.get_worker_info(), "num_workers", 1
+        ) > 1:
+            raise RuntimeError(
+                "the workers of a DataLoader cannot share a split; use num_workers=0, and do the work in map() or map_batches()"
+            )
         epoch, began, has_announced = self._dealer.join.remote(self._rank).get(), time.monotonic(), False
         while absent := self._dealer.absent_from.remote(epoch).get():
-            waited, reason = time.monotonic() - began, f"loop {epoch} over split {self._rank} waits for the splits {absent}, which must be looped over equally often"
+            waited, reason = (
+                time.monotonic() - began,
+                f"loop {epoch} over split {self._rank} waits for the splits {absent}, which must be looped over equally often",
+            )
             if waited > EPOCH_TIMEOUT_SECONDS:
                 raise TimeoutError(reason)
             if waited > QUIET_WAIT_SECONDS and not has_announced:

@@ -21,8 +21,30 @@ from ._api import available_resources, cluster_resources, get, get_runtime_conte
 from ._init import init, shutdown
 
 __all__ = [
-    "ActorID", "JobID", "NodeID", "ObjectID", "ObjectRef", "ObjectRefGenerator", "PlacementGroupID", "available_resources", "cancel", "cluster_resources",
-    "get", "get_actor", "get_gpu_ids", "get_runtime_context", "init", "install", "is_initialized", "kill", "method", "nodes", "put", "remote", "shutdown", "wait",
+    "ActorID",
+    "JobID",
+    "NodeID",
+    "ObjectID",
+    "ObjectRef",
+    "ObjectRefGenerator",
+    "PlacementGroupID",
+    "available_resources",
+    "cancel",
+    "cluster_resources",
+    "get",
+    "get_actor",
+    "get_gpu_ids",
+    "get_runtime_context",
+    "init",
+    "install",
+    "is_initialized",
+    "kill",
+    "method",
+    "nodes",
+    "put",
+    "remote",
+    "shutdown",
+    "wait",
 ]
 __version__ = _ray_import.RAY_VERSION
 ObjectID = ObjectRef
@@ -42,9 +64,13 @@ def install() -> None:
     if _ray_import.FINDER.answers_ray:
         return
     if sys.modules.get("ray") is not None:
-        raise RuntimeError("Ray has already been imported; call troupe.ray.install() first, or run the program with `python -m troupe.ray`")
+        raise RuntimeError(
+            "Ray has already been imported; call troupe.ray.install() first, or run the program with `python -m troupe.ray`"
+        )
     if is_initialized():
-        raise RuntimeError("the workers of this connection would not get troupe.ray; call troupe.ray.install() before init(), or after shutdown()")
+        raise RuntimeError(
+            "the workers of this connection would not get troupe.ray; call troupe.ray.install() before init(), or after shutdown()"
+        )
     _ray_import.answer_ray()
 
 

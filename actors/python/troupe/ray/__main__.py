@@ -15,7 +15,9 @@ def main() -> None:
         print(__doc__, file=sys.stdout if arguments else sys.stderr)
         sys.exit(0 if arguments else 2)
     if sys.flags.ignore_environment or sys.flags.no_site:
-        sys.exit("troupe.ray: the options -E, -I and -S of Python disable the import hook; call troupe.ray.install() in the program instead")
+        sys.exit(
+            "troupe.ray: the options -E, -I and -S of Python disable the import hook; call troupe.ray.install() in the program instead"
+        )
     answer_ray()
     own = sys.orig_argv[1 : -len(arguments)]
     options = own[:-2] + [own[-2][:-1]] * (own[-2] != "-m") if own[-1] == "troupe.ray" else own[:-1]

@@ -49,7 +49,9 @@ def put(value: Any, *, _owner: object = None) -> _native.ObjectRef[Any]:
     return _objects.put(value)
 
 
-def wait(ray_waitables: list[Any], *, num_returns: int = 1, timeout: float | None = None, fetch_local: bool = True) -> tuple[list[Any], list[Any]]:
+def wait(
+    ray_waitables: list[Any], *, num_returns: int = 1, timeout: float | None = None, fetch_local: bool = True
+) -> tuple[list[Any], list[Any]]:
     """Like troupe.wait(), with Ray's name for the parameter."""
     return _objects.wait(ray_waitables, num_returns=num_returns, timeout=timeout, fetch_local=fetch_local)
 
@@ -67,8 +69,15 @@ def nodes() -> list[dict[str, Any]]:
     for node in described:
         address = node["NodeManagerAddress"]
         for key in ("Resources", "Available"):
-            node[key] = {name: amount for name, amount in node[key].items() if "=" not in name} | {f"node:{address}": 1.0}
-        node.update(NodeID=Id(node["NodeID"]), NodeName=address, alive=node["Alive"], Labels=node["Labels"] | {"ray.io/node-id": node["NodeID"]})
+            node[key] = {name: amount for name, amount in node[key].items() if "=" not in name} | {
+                f"node:{address}": 1.0
+            }
+        node.update(
+            NodeID=Id(node["NodeID"]),
+            NodeName=address,
+            alive=node["Alive"],
+            Labels=node["Labels"] | {"ray.io/node-id": node["NodeID"]},
+        )
     return described
 
 
@@ -114,7 +123,11 @@ class RuntimeContext:
         return Id(value) if name in ("job_id", "actor_id") and value else value
 
     def get_node_id(self) -> Id:
-        node = self.node or _cluster.live_node_at(_cluster.get_node_ip_address()) or next((one["NodeID"] for one in nodes() if one["Alive"]), None)
+        node = (
+            self.node
+            or _cluster.live_node_at(_cluster.get_node_ip_address())
+            or next((one["NodeID"] for one in nodes() if one["Alive"]), None)
+        )
         if node is None:
             raise RuntimeError("the cluster has no node yet")
         return Id(node)
@@ -157,20 +170,38 @@ class Record(dict[str, Any]):
 
 
 def _listing(rows: Callable[[], list[dict[str, Any]]]) -> Callable[..., list[Record]]:
-    def listed(filters: Sequence[tuple[str, str, Any]] | None = None, limit: int | None = None, timeout: float = 30, detail: bool = False) -> list[Record]:
+    def listed(
+        filters: Sequence[tuple[str, str, Any]] | None = None,
+        limit: int | None = None,
+        timeout: float = 30,
+        detail: bool = False,
+    ) -> list[Record]:
         found = rows()
         for key, operator, value in filters or ():
             if operator not in ("=", "!=") or any(key not in row for row in found):
-                raise ValueError(f"a filter must compare one of {', '.join(found[0] if found else ())} with = or !=, got {(key, operator, value)!r}")
-            found = [row for row in found if (str(row[key]).lower() == str(value).lower()) == (operator == "=")]
+                raise ValueError(
+                    f"a filter must compare one of {', '.join(found[0] if found else ())} with = or !=, got {(key, operator, value)!r}"
+                )
+            found = [
+                row for row in found if (str(row[key]).lower() == str(value).lower()) == (operator == "=")
+            ]
         return [Record(row) for row in found[:limit]]
 
     return listed
 
 
 def _node_rows() -> list[dict[str, Any]]:
-    return [{"node_id": node["NodeID"], "node_ip": node["NodeManagerAddress"], "node_name": node["NodeName"], "state": "ALIVE" if node["Alive"] else "DEAD",
-             "resources_total": node["Resources"], "labels": node["Labels"]} for node in nodes()]
+    return [
+        {
+            "node_id": node["NodeID"],
+            "node_ip": node["NodeManagerAddress"],
+            "node_name": node["NodeName"],
+            "state": "ALIVE" if node["Alive"] else "DEAD",
+            "resources_total": node["Resources"],
+            "labels": node["Labels"],
+        }
+        for node in nodes()
+    ]
 
 
 list_actors, list_nodes = _listing(_cluster.list_actors), _listing(_node_rows)

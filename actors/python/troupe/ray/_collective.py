@@ -13,8 +13,22 @@ from .._objects import get
 from .._runtime import get_runtime_context
 
 __all__ = [
-    "Backend", "ReduceOp", "allgather", "allreduce", "barrier", "broadcast", "create_collective_group", "destroy_collective_group",
-    "get_collective_group_size", "get_rank", "init_collective_group", "is_group_initialized", "recv", "reduce", "reducescatter", "send",
+    "Backend",
+    "ReduceOp",
+    "allgather",
+    "allreduce",
+    "barrier",
+    "broadcast",
+    "create_collective_group",
+    "destroy_collective_group",
+    "get_collective_group_size",
+    "get_rank",
+    "init_collective_group",
+    "is_group_initialized",
+    "recv",
+    "reduce",
+    "reducescatter",
+    "send",
 ]
 _RENDEZVOUS_SECONDS = 300
 _groups: dict[str, _native.Group] = {}
@@ -58,7 +72,9 @@ class _Rendezvous:
         except asyncio.TimeoutError:
             arrived = sorted(members)
             del members[rank]
-            raise TimeoutError(f"only the ranks {arrived} of {size} have joined the group within {_RENDEZVOUS_SECONDS} s") from None
+            raise TimeoutError(
+                f"only the ranks {arrived} of {size} have joined the group within {_RENDEZVOUS_SECONDS} s"
+            ) from None
 
 
 def _join(_: object, group: _native.Group, name: str) -> None:
@@ -68,21 +84,37 @@ def _join(_: object, group: _native.Group, name: str) -> None:
     _groups[name] = group
 
 
-def init_collective_group(world_size: int, rank: int, backend: str = "nccl", group_name: str = "default", gloo_timeout: int = 30000) -> None:
+def init_collective_group(
+    world_size: int, rank: int, backend: str = "nccl", group_name: str = "default", gloo_timeout: int = 30000
+) -> None:
     """Each member calls it. It returns when all have."""
     if not 0 <= rank < world_size:
         raise ValueError(f"rank must be from 0 to {world_size - 1}, got {rank}")
     member = get_runtime_context().current_actor
-    rendezvous = ActorClass(_Rendezvous, {"name": f"collective group {group_name}", "get_if_exists": True}, "troupe.ray.Rendezvous").remote()
+    rendezvous = ActorClass(
+        _Rendezvous,
+        {"name": f"collective group {group_name}", "get_if_exists": True},
+        "troupe.ray.Rendezvous",
+    ).remote()
     _join(None, rendezvous.arrive.remote(member, rank, world_size, _uses_gpus(backend)).get(), group_name)
 
 
-def create_collective_group(actors: Sequence[ActorHandle], world_size: int, ranks: Sequence[int], backend: str = "nccl", group_name: str = "default",
-                            gloo_timeout: int = 30000) -> None:
+def create_collective_group(
+    actors: Sequence[ActorHandle],
+    world_size: int,
+    ranks: Sequence[int],
+    backend: str = "nccl",
+    group_name: str = "default",
+    gloo_timeout: int = 30000,
+) -> None:
     """Makes the actors join, after the calls that this process has already sent to them."""
     if len(actors) != world_size or sorted(ranks) != list(range(world_size)):
-        raise ValueError(f"each of {world_size} actors needs one of the ranks 0 to {world_size - 1}, got {len(actors)} actors and the ranks {ranks}")
-    group = make_group([actors[list(ranks).index(rank)] for rank in range(world_size)], gpu=_uses_gpus(backend))
+        raise ValueError(
+            f"each of {world_size} actors needs one of the ranks 0 to {world_size - 1}, got {len(actors)} actors and the ranks {ranks}"
+        )
+    group = make_group(
+        [actors[list(ranks).index(rank)] for rank in range(world_size)], gpu=_uses_gpus(backend)
+    )
     get([actor.__ray_call__.remote(_join, group, group_name) for actor in actors])
 
 
@@ -104,16 +136,24 @@ def get_collective_group_size(group_name: str = "default") -> int:
 
 def _group(name: str) -> _native.Group:
     if name not in _groups:
-        raise RuntimeError(f"this process is not a member of the group {name!r}; call init_collective_group() first")
+        raise RuntimeError(
+            f"this process is not a member of the group {name!r}; call init_collective_group() first"
+        )
     return _groups[name]
 
 
 def _stacked(group: _native.Group, tensors: Sequence[Any]) -> Any:
     if len(tensors) != group.size:
-        raise ValueError(f"tensor_list must have a tensor for each of the {group.size} ranks, got {len(tensors)}")
+        raise ValueError(
+            f"tensor_list must have a tensor for each of the {group.size} ranks, got {len(tensors)}"
+        )
     import numpy
 
-    return numpy.stack(tensors) if isinstance(tensors[0], numpy.ndarray) else __import__("torch").stack(list(tensors))
+    return (
+        numpy.stack(tensors)
+        if isinstance(tensors[0], numpy.ndarray)
+        else __import__("torch").stack(list(tensors))
+    )
 
 
 def barrier(group_name: str = "default") -> None:
@@ -140,7 +180,9 @@ def allgather(tensor_list: Sequence[Any], tensor: Any, group_name: str = "defaul
         output[...] = part
 
 
-def reducescatter(tensor: Any, tensor_list: Sequence[Any], group_name: str = "default", op: ReduceOp = ReduceOp.SUM) -> None:
+def reducescatter(
+    tensor: Any, tensor_list: Sequence[Any], group_name: str = "default", op: ReduceOp = ReduceOp.SUM
+) -> None:
     group = _group(group_name)
     group.reduce_scatter(_stacked(group, tensor_list), tensor, op.value)
 

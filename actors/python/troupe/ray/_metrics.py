@@ -22,7 +22,12 @@ class _Metric:
 
     @property
     def info(self) -> dict[str, Any]:
-        return {"name": self._name, "description": self._description, "tag_keys": self._keys, "default_tags": self._defaults}
+        return {
+            "name": self._name,
+            "description": self._description,
+            "tag_keys": self._keys,
+            "default_tags": self._defaults,
+        }
 
     def _labels(self, tags: Tags | None) -> list[tuple[str, str]]:
         labels = {**self._defaults, **(tags or {})}
@@ -35,7 +40,9 @@ class Counter(_Metric):
     def inc(self, value: float = 1, tags: Tags | None = None) -> None:
         if value <= 0:
             raise ValueError(f"value must be > 0, got {value}")
-        _native.add_to_counter(f"ray_{self._name.removesuffix('_total')}_total", self._description, self._labels(tags), value)
+        _native.add_to_counter(
+            f"ray_{self._name.removesuffix('_total')}_total", self._description, self._labels(tags), value
+        )
 
 
 class Gauge(_Metric):
@@ -45,7 +52,13 @@ class Gauge(_Metric):
 
 
 class Histogram(_Metric):
-    def __init__(self, name: str, description: str = "", boundaries: Sequence[float] | None = None, tag_keys: Sequence[str] | None = None) -> None:
+    def __init__(
+        self,
+        name: str,
+        description: str = "",
+        boundaries: Sequence[float] | None = None,
+        tag_keys: Sequence[str] | None = None,
+    ) -> None:
         if not boundaries:
             raise ValueError(f"boundaries must be a list of increasing numbers, got {boundaries!r}")
         super().__init__(name, description, tag_keys)

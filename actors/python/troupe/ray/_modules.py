@@ -26,32 +26,56 @@ def _named(source: object, names: str) -> Contents:
 
 
 def _exceptions() -> Contents:
-    ours = {name: value for name, value in vars(exceptions).items() if isinstance(value, type) and issubclass(value, exceptions.TroupeError)}
+    ours = {
+        name: value
+        for name, value in vars(exceptions).items()
+        if isinstance(value, type) and issubclass(value, exceptions.TroupeError)
+    }
     aliases = {
-        "TroupeError": "RayError", "TaskError": "RayTaskError UserCodeException", "ActorDiedError": "RayActorError", "AlreadyExistsError": "ActorAlreadyExistsError",
-        "UnavailableError": "ActorUnavailableError", "InfeasibleError": "TaskUnschedulableError ActorUnschedulableError",
-        "OverloadedError": "PendingCallsLimitExceeded", "PermissionDeniedError": "AuthenticationError",
+        "TroupeError": "RayError",
+        "TaskError": "RayTaskError UserCodeException",
+        "ActorDiedError": "RayActorError",
+        "AlreadyExistsError": "ActorAlreadyExistsError",
+        "UnavailableError": "ActorUnavailableError",
+        "InfeasibleError": "TaskUnschedulableError ActorUnschedulableError",
+        "OverloadedError": "PendingCallsLimitExceeded",
+        "PermissionDeniedError": "AuthenticationError",
     }
     # Troupe raises the base class of each in those cases, so they exist for the `except` clauses that also name others.
     special = {
         "WorkerCrashedError": "LocalRayletDiedError NodeDiedError OutOfMemoryError RuntimeEnvSetupError TaskPlacementGroupRemoved",
-        "ActorDiedError": "ActorPlacementGroupRemoved", "ObjectStoreFullError": "OutOfDiskError", "TroupeError": "RaySystemError RpcError",
+        "ActorDiedError": "ActorPlacementGroupRemoved",
+        "ObjectStoreFullError": "OutOfDiskError",
+        "TroupeError": "RaySystemError RpcError",
         "ObjectLostError": "ObjectFetchTimedOutError ObjectFreedError ObjectReconstructionFailedError OwnerDiedError",
     }
-    return (ours | {name: ours[own] for own, names in aliases.items() for name in names.split()}
-            | {name: type(name, (ours[base],), {"__module__": f"{PACKAGE}.exceptions"}) for base, names in special.items() for name in names.split()})
+    return (
+        ours
+        | {name: ours[own] for own, names in aliases.items() for name in names.split()}
+        | {
+            name: type(name, (ours[base],), {"__module__": f"{PACKAGE}.exceptions"})
+            for base, names in special.items()
+            for name in names.split()
+        }
+    )
 
 
 def _pool() -> Contents:
     from .. import multiprocessing
 
     class Pool(multiprocessing.Pool):
-        def __init__(self, processes: int | None = None, *args: Any, ray_address: str | None = None, **kwargs: Any) -> None:
+        def __init__(
+            self, processes: int | None = None, *args: Any, ray_address: str | None = None, **kwargs: Any
+        ) -> None:
             self._state = "INIT"
             _init.init(ray_address, ignore_reinit_error=True)
             super().__init__(processes, *args, **kwargs)
 
-    return {"Pool": Pool, "TimeoutError": multiprocessing.TimeoutError, **_named(sys.modules["multiprocessing.pool"], "AsyncResult IMapIterator")}
+    return {
+        "Pool": Pool,
+        "TimeoutError": multiprocessing.TimeoutError,
+        **_named(sys.modules["multiprocessing.pool"], "AsyncResult IMapIterator"),
+    }
 
 
 def _exports(name: str) -> Callable[[], Contents]:
@@ -71,9 +95,17 @@ def _register_ray() -> None:
 
 
 def _state() -> Contents:
-    per_node = {"available_resources_per_node": lambda: _api.resources_per_node("Available"), "total_resources_per_node": lambda: _api.resources_per_node("Resources")}
+    per_node = {
+        "available_resources_per_node": lambda: _api.resources_per_node("Available"),
+        "total_resources_per_node": lambda: _api.resources_per_node("Resources"),
+    }
     shared = _named(_api, "available_resources cluster_resources") | per_node
-    return shared | {"nodes": _api.nodes, "state": SimpleNamespace(**shared, node_table=_api.nodes, placement_group_table=troupe.placement_group_table)}
+    return shared | {
+        "nodes": _api.nodes,
+        "state": SimpleNamespace(
+            **shared, node_table=_api.nodes, placement_group_table=troupe.placement_group_table
+        ),
+    }
 
 
 def _state_api() -> Contents:
@@ -81,7 +113,10 @@ def _state_api() -> Contents:
 
 
 def _worker() -> Contents:
-    return _named(sys.modules[PACKAGE], "SCRIPT_MODE WORKER_MODE get init put shutdown wait") | {"global_worker": _api.RuntimeContext.worker, "RayContext": _init.RayContext}
+    return _named(sys.modules[PACKAGE], "SCRIPT_MODE WORKER_MODE get init put shutdown wait") | {
+        "global_worker": _api.RuntimeContext.worker,
+        "RayContext": _init.RayContext,
+    }
 
 
 def _services() -> Contents:
@@ -133,11 +168,24 @@ CONTENTS: dict[str, Callable[[], Contents]] = {
     "_private.services": _services,
     "_private.state": _state,
     "_private.worker": _worker,
-    "_raylet": lambda: _named(sys.modules[PACKAGE], "ActorID JobID NodeID ObjectRef ObjectRefGenerator PlacementGroupID"),
-    "actor": lambda: _named(_actors, "ActorClass ActorHandle ActorMethod exit_actor method") | {"ActorProxy": troupe.ActorHandle},
-    "cloudpickle": lambda: {name: value for name, value in vars(cloudpickle).items() if not name.startswith("__")} | {"__version__": cloudpickle.__version__},
-    "data.collate_fn": lambda: _named(importlib.import_module("troupe.data.iterator"), "ArrowBatchCollateFn NumpyBatchCollateFn PandasBatchCollateFn"),
-    "data.datasource.partitioning": lambda: _named(importlib.import_module("troupe.data.datasource"), "PartitionStyle Partitioning"),
+    "_raylet": lambda: _named(
+        sys.modules[PACKAGE], "ActorID JobID NodeID ObjectRef ObjectRefGenerator PlacementGroupID"
+    ),
+    "actor": lambda: (
+        _named(_actors, "ActorClass ActorHandle ActorMethod exit_actor method")
+        | {"ActorProxy": troupe.ActorHandle}
+    ),
+    "cloudpickle": lambda: (
+        {name: value for name, value in vars(cloudpickle).items() if not name.startswith("__")}
+        | {"__version__": cloudpickle.__version__}
+    ),
+    "data.collate_fn": lambda: _named(
+        importlib.import_module("troupe.data.iterator"),
+        "ArrowBatchCollateFn NumpyBatchCollateFn PandasBatchCollateFn",
+    ),
+    "data.datasource.partitioning": lambda: _named(
+        importlib.import_module("troupe.data.datasource"), "PartitionStyle Partitioning"
+    ),
     "exceptions": _exceptions,
     "experimental": dict,
     "experimental.state": dict,
@@ -154,24 +202,43 @@ CONTENTS: dict[str, Callable[[], Contents]] = {
     "train._internal.session": _train_session,
     **_TUNE,
     "types": lambda: _named(troupe, "ObjectRef"),
-    "util": lambda: _named(troupe, f"ActorPool deregister_serializer get_node_ip_address list_named_actors register_serializer {_GROUPS}") | _named(_api, "as_completed"),
+    "util": lambda: (
+        _named(
+            troupe,
+            f"ActorPool deregister_serializer get_node_ip_address list_named_actors register_serializer {_GROUPS}",
+        )
+        | _named(_api, "as_completed")
+    ),
     "util.actor_pool": lambda: _named(troupe, "ActorPool"),
     "util.annotations": lambda: dict.fromkeys(["Deprecated", "DeveloperAPI", "PublicAPI"], _api.annotation),
-    "util.client": lambda: {"ray": SimpleNamespace(is_connected=lambda: False)},  # A driver never uses Ray Client.
+    "util.client": lambda: {
+        "ray": SimpleNamespace(is_connected=lambda: False)
+    },  # A driver never uses Ray Client.
     "util.collective": _exports("_collective"),
     "util.collective.collective": _exports("_collective"),
-    "util.collective.types": lambda: _named(importlib.import_module(f"{PACKAGE}._collective"), "Backend ReduceOp"),
+    "util.collective.types": lambda: _named(
+        importlib.import_module(f"{PACKAGE}._collective"), "Backend ReduceOp"
+    ),
     "util.dask": _exports("_dask"),
     "util.joblib": lambda: {"register_ray": _register_ray},
     "util.joblib.ray_backend": lambda: {"RayBackend": troupe.joblib.Backend},
     "util.metrics": _exports("_metrics"),
     "util.multiprocessing": _pool,
-    "util.multiprocessing.pool": lambda: _named(importlib.import_module(f"{PACKAGE}.util.multiprocessing"), "AsyncResult IMapIterator Pool TimeoutError"),
+    "util.multiprocessing.pool": lambda: _named(
+        importlib.import_module(f"{PACKAGE}.util.multiprocessing"),
+        "AsyncResult IMapIterator Pool TimeoutError",
+    ),
     "util.pdb": _debugger,
-    "util.placement_group": lambda: _named(_placement, f"PlacementGroup PlacementGroupSchedulingStrategy {_GROUPS}") | {"PlacementGroupID": Id},
+    "util.placement_group": lambda: (
+        _named(_placement, f"PlacementGroup PlacementGroupSchedulingStrategy {_GROUPS}")
+        | {"PlacementGroupID": Id}
+    ),
     "util.queue": lambda: _named(queue, "Empty Full") | _named(troupe, "Queue"),
     "util.rpdb": _debugger,
-    "util.scheduling_strategies": lambda: _named(troupe, "NodeAffinitySchedulingStrategy PlacementGroupSchedulingStrategy") | {"SchedulingStrategyT": Any},
+    "util.scheduling_strategies": lambda: (
+        _named(troupe, "NodeAffinitySchedulingStrategy PlacementGroupSchedulingStrategy")
+        | {"SchedulingStrategyT": Any}
+    ),
     "util.serialization": lambda: _named(troupe, "deregister_serializer register_serializer"),
     "util.state": _state_api,
     "util.state.api": _state_api,

@@ -32,7 +32,9 @@ def _restore(keeper: ActorHandle, key: str) -> object:
 def _reduce(ref: ObjectRef[Any]) -> Any:
     if _native.is_pickling():
         return ref.__reduce__()
-    keeper: Any = kept_until_shutdown.get("keeper") or kept_until_shutdown.setdefault("keeper", ActorClass(_Keeper, {}, "troupe.ray.PickledReferences").remote())
+    keeper: Any = kept_until_shutdown.get("keeper") or kept_until_shutdown.setdefault(
+        "keeper", ActorClass(_Keeper, {}, "troupe.ray.PickledReferences").remote()
+    )
     if f"reference {ref.hex()}" not in kept_until_shutdown:
         keeper.keep.remote([ref]).get()
         kept_until_shutdown[f"reference {ref.hex()}"] = ref

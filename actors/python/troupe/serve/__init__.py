@@ -13,7 +13,16 @@ The gateway of `troupe serve` starts, routes, scales and updates the replicas. H
 docs/guides/python-services.md."""
 
 from . import config, exceptions, handle
-from ._api import delete, get_app_handle, get_deployment_handle, get_model_handle, run, shutdown, start, status
+from ._api import (
+    delete,
+    get_app_handle,
+    get_deployment_handle,
+    get_model_handle,
+    run,
+    shutdown,
+    start,
+    status,
+)
 from ._context import get_multiplexed_model_id, get_replica_context
 from ._deployment import Application, Deployment, deployment
 from ._ingress import ingress
@@ -22,6 +31,24 @@ from .config import HTTPOptions
 from .multiplex import multiplexed
 
 __all__ = [
-    "Application", "Deployment", "HTTPOptions", "batch", "config", "delete", "deployment", "exceptions", "get_app_handle", "get_deployment_handle",
-    "get_model_handle", "get_multiplexed_model_id", "get_replica_context", "handle", "ingress", "multiplexed", "run", "shutdown", "start", "status",
+    "Application",
+    "Deployment",
+    "HTTPOptions",
+    "batch",
+    "config",
+    "delete",
+    "deployment",
+    "exceptions",
+    "get_app_handle",
+    "get_deployment_handle",
+    "get_model_handle",
+    "get_multiplexed_model_id",
+    "get_replica_context",
+    "handle",
+    "ingress",
+    "multiplexed",
+    "run",
+    "shutdown",
+    "start",
+    "status",
 ]

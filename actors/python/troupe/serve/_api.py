@@ -24,23 +24,42 @@ from .handle import DeploymentHandle, ModelHandle
 _http_options = HTTPOptions()
 
 
-def start(http_options: HTTPOptions | Mapping[str, Any] | None = None, *, detached: bool = True, logging_config: object = None) -> None:
+def start(
+    http_options: HTTPOptions | Mapping[str, Any] | None = None,
+    *,
+    detached: bool = True,
+    logging_config: object = None,
+) -> None:
     """Sets the options of the gateway, which starts with the first application. Applications outlive this program unless its cluster ends."""
     global _http_options
-    _http_options = http_options if isinstance(http_options, HTTPOptions) else HTTPOptions(**(http_options or {}))
+    _http_options = (
+        http_options if isinstance(http_options, HTTPOptions) else HTTPOptions(**(http_options or {}))
+    )
     _runtime.connect()
 
 
 def _variables(runtime_env: Mapping[str, Any]) -> dict[str, str]:
     """A replica must find this package, also if it is not installed."""
     variables = dict(runtime_env.get("env_vars", {}))
-    paths = [os.path.abspath(path) for path in variables.get("PYTHONPATH", os.environ.get("PYTHONPATH", "")).split(os.pathsep) if path]
+    paths = [
+        os.path.abspath(path)
+        for path in variables.get("PYTHONPATH", os.environ.get("PYTHONPATH", "")).split(os.pathsep)
+        if path
+    ]
     package = Path(_runtime.__file__).parents[1]
-    variables["PYTHONPATH"] = os.pathsep.join(paths if package.name.endswith("-packages") else [*paths, str(package)])
+    variables["PYTHONPATH"] = os.pathsep.join(
+        paths if package.name.endswith("-packages") else [*paths, str(package)]
+    )
     return variables | ({_ray_import.VARIABLE: "1"} if _ray_import.FINDER.answers_ray else {})
 
 
-def run(target: Application, blocking: bool = False, name: str = "default", route_prefix: str | None = "/", logging_config: object = None) -> DeploymentHandle:
+def run(
+    target: Application,
+    blocking: bool = False,
+    name: str = "default",
+    route_prefix: str | None = "/",
+    logging_config: object = None,
+) -> DeploymentHandle:
     """Deploys the application, or updates the one with this name without a failed request. Returns when it serves.
 
     With `route_prefix=None`, only handles reach it. If it fails to start, the previous version keeps serving."""
@@ -49,21 +68,37 @@ def run(target: Application, blocking: bool = False, name: str = "default", rout
     _runtime.connect()
     runtime_env = current_runtime_env()
     if "py_modules" in runtime_env:
-        raise ValueError("an application cannot use py_modules of the runtime_env; put the modules in its working_dir")
-    settings = {"name": name, "application": _packaging.ENTRY, "route_prefix": "none" if route_prefix is None else route_prefix,
-                "python": sys.executable, "env": _variables(runtime_env), "requirements": False}
+        raise ValueError(
+            "an application cannot use py_modules of the runtime_env; put the modules in its working_dir"
+        )
+    settings = {
+        "name": name,
+        "application": _packaging.ENTRY,
+        "route_prefix": "none" if route_prefix is None else route_prefix,
+        "python": sys.executable,
+        "env": _variables(runtime_env),
+        "requirements": False,
+    }
     if _http_options.request_timeout_s:
         settings["timeout"] = f"{_http_options.request_timeout_s}s"
     with tempfile.TemporaryDirectory(prefix="troupe-application-") as temporary:
         directory = Path(temporary, "files")
         if "working_dir" in runtime_env:
-            _runtime.receive(_native.copy_directory(os.fsencode(runtime_env["working_dir"]), os.fsencode(directory), runtime_env.get("excludes", [])))
+            _runtime.receive(
+                _native.copy_directory(
+                    os.fsencode(runtime_env["working_dir"]),
+                    os.fsencode(directory),
+                    runtime_env.get("excludes", []),
+                )
+            )
         directory.mkdir(exist_ok=True)
         if "pip" in runtime_env:
             settings["requirements"] = "_troupe_requirements.txt"
             (directory / "_troupe_requirements.txt").write_text("\n".join(_read_pip(runtime_env["pip"])[1]))
         _packaging.write(target, directory, has_working_dir="working_dir" in runtime_env)
-        (directory / ".deployment.yaml").write_text(json.dumps(settings, ensure_ascii=False), encoding="utf-8")
+        (directory / ".deployment.yaml").write_text(
+            json.dumps(settings, ensure_ascii=False), encoding="utf-8"
+        )
         _command.change("deploy", str(directory / ".deployment.yaml"), *_http_options.to_arguments())
     _calls.actor_channel().forget()
     with contextlib.suppress(KeyboardInterrupt):
@@ -118,11 +153,18 @@ class ServeStatus:
 
 def status() -> ServeStatus:
     """Returns the status of each application and of its deployments."""
-    states = {"live": ("RUNNING", "HEALTHY"), "changing": ("DEPLOYING", "UPDATING"), "unavailable": ("UNHEALTHY", "UNHEALTHY")}
+    states = {
+        "live": ("RUNNING", "HEALTHY"),
+        "changing": ("DEPLOYING", "UPDATING"),
+        "unavailable": ("UNHEALTHY", "UNHEALTHY"),
+    }
     applications = {}
     for name, one in _applications().items():
         whole, each = states[one["state"]]
-        members = {member: DeploymentStatusOverview(each, {"RUNNING": counts["ready"]} if counts["ready"] else {}) for member, counts in one["members"].items()}
+        members = {
+            member: DeploymentStatusOverview(each, {"RUNNING": counts["ready"]} if counts["ready"] else {})
+            for member, counts in one["members"].items()
+        }
         applications[name] = ApplicationStatusOverview(whole, one["note"], members)
     return ServeStatus(applications)
 
@@ -139,7 +181,9 @@ def get_deployment_handle(deployment_name: str, app_name: str | None = None) -> 
     if _context.replica is None:
         members = _applications().get(app_name or "", {}).get("members")
         if members is None or (deployment_name and deployment_name not in members):
-            raise RayServeException(f"the application {app_name!r} {'does not exist' if members is None else f'has no deployment {deployment_name!r}'}")
+            raise RayServeException(
+                f"the application {app_name!r} {'does not exist' if members is None else f'has no deployment {deployment_name!r}'}"
+            )
     return DeploymentHandle(deployment_name, app_name)
 
 

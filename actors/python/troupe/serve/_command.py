@@ -13,13 +13,20 @@ from .exceptions import RayServeException
 
 def _command(*arguments: str) -> list[str]:
     _runtime.connect()
-    return [_runtime.COMMAND, "serve", *arguments, *([f"--head={_runtime.named_head()}"] if _runtime.named_head() else [])]
+    return [
+        _runtime.COMMAND,
+        "serve",
+        *arguments,
+        *([f"--head={_runtime.named_head()}"] if _runtime.named_head() else []),
+    ]
 
 
 def change(*arguments: str) -> None:
     """The command's progress and warnings go to this program's standard error as they appear."""
     lines = []
-    with subprocess.Popen(_command(*arguments), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace") as process:
+    with subprocess.Popen(
+        _command(*arguments), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace"
+    ) as process:
         for line in process.stdout or ():
             lines.append(line)
             sys.stderr.write(line)
@@ -28,7 +35,9 @@ def change(*arguments: str) -> None:
 
 
 def deployments() -> list[dict[str, Any]]:
-    result = subprocess.run(_command("status", "--json"), capture_output=True, text=True, errors="replace", check=False)
+    result = subprocess.run(
+        _command("status", "--json"), capture_output=True, text=True, errors="replace", check=False
+    )
     if result.returncode != 0:
         raise RayServeException(result.stderr.strip())
     return [json.loads(line) for line in result.stdout.splitlines()]

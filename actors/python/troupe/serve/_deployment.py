@@ -25,8 +25,12 @@ _OPTIONS: dict[str, Any] = {
 
 def _resources(actor_options: Mapping[str, Any]) -> dict[str, Any]:
     keys = {"num_cpus": "cpus", "num_gpus": "gpus", "memory": "memory"}
-    if unknown := [name for name, value in actor_options.items() if name not in (*keys, "runtime_env") and value]:
-        raise ValueError(f"ray_actor_options may have num_cpus, num_gpus, memory and runtime_env, got {', '.join(unknown)}")
+    if unknown := [
+        name for name, value in actor_options.items() if name not in (*keys, "runtime_env") and value
+    ]:
+        raise ValueError(
+            f"ray_actor_options may have num_cpus, num_gpus, memory and runtime_env, got {', '.join(unknown)}"
+        )
     given = {name: actor_options[name] for name in keys if actor_options.get(name) is not None}
     for name, amount in given.items():
         if not isinstance(amount, int | float) or not 0 <= amount < float("inf"):
@@ -35,14 +39,20 @@ def _resources(actor_options: Mapping[str, Any]) -> dict[str, Any]:
     return {keys[name]: amount for name, amount in given.items()} | {"env": variables}
 
 
-def _scaling(num_replicas: object, autoscaling: AutoscalingConfig | Mapping[str, Any] | None) -> dict[str, Any]:
+def _scaling(
+    num_replicas: object, autoscaling: AutoscalingConfig | Mapping[str, Any] | None
+) -> dict[str, Any]:
     if autoscaling is None and num_replicas != "auto":
         check_count("num_replicas", 1 if num_replicas is None else num_replicas, 1)
         return {"replicas": num_replicas or 1}
     if num_replicas not in (None, "auto"):
-        raise ValueError(f'num_replicas must be "auto" or absent beside autoscaling_config, got {num_replicas!r}')
+        raise ValueError(
+            f'num_replicas must be "auto" or absent beside autoscaling_config, got {num_replicas!r}'
+        )
     if not isinstance(autoscaling, AutoscalingConfig):
-        autoscaling = AutoscalingConfig(**{**({"max_replicas": 100} if num_replicas == "auto" else {}), **(autoscaling or {})})
+        autoscaling = AutoscalingConfig(
+            **{**({"max_replicas": 100} if num_replicas == "auto" else {}), **(autoscaling or {})}
+        )
     return autoscaling.to_member()
 
 
@@ -53,7 +63,9 @@ class Deployment:
         if not inspect.isclass(func_or_class) and not inspect.isfunction(func_or_class):
             raise TypeError(f"a deployment must be a class or a function, got {type(func_or_class).__name__}")
         if unknown := options.keys() - _OPTIONS.keys():
-            raise ValueError(f"Troupe does not support the option {', '.join(sorted(unknown))} of a deployment; it takes {', '.join(_OPTIONS)}")
+            raise ValueError(
+                f"Troupe does not support the option {', '.join(sorted(unknown))} of a deployment; it takes {', '.join(_OPTIONS)}"
+            )
         self.func_or_class, self.settings = func_or_class, {**_OPTIONS, **options}
         self.name: str = self.settings["name"] or func_or_class.__name__
         if self.settings["user_config"] is not None and not hasattr(func_or_class, "reconfigure"):
@@ -62,7 +74,9 @@ class Deployment:
 
     def __getattr__(self, name: str) -> Any:
         if name not in _OPTIONS:
-            raise AttributeError(f"a deployment has no attribute {name}; bind() it, and call its methods through a handle")
+            raise AttributeError(
+                f"a deployment has no attribute {name}; bind() it, and call its methods through a handle"
+            )
         return self.settings[name]
 
     def __call__(self, *args: Any, **kwargs: Any) -> None:
@@ -80,13 +94,20 @@ class Deployment:
     def to_member(self) -> dict[str, Any]:
         """Returns the options in the gateway's terms."""
         queue = self.settings["max_queued_requests"]
-        given = {"max_ongoing_requests": self.settings["max_ongoing_requests"], "max_queued_requests": _MAX_QUEUE if queue == -1 else queue}
+        given = {
+            "max_ongoing_requests": self.settings["max_ongoing_requests"],
+            "max_queued_requests": _MAX_QUEUE if queue == -1 else queue,
+        }
         limits = {}
         for (name, count), key in zip(given.items(), ("max_concurrency", "queue"), strict=True):
             if count is not None:
                 check_count(name, count, 1)
                 limits[key] = min(count, _MAX_QUEUE)
-        return limits | _scaling(self.settings["num_replicas"], self.settings["autoscaling_config"]) | _resources(self.settings["ray_actor_options"] or {})
+        return (
+            limits
+            | _scaling(self.settings["num_replicas"], self.settings["autoscaling_config"])
+            | _resources(self.settings["ray_actor_options"] or {})
+        )
 
 
 @overload
@@ -98,7 +119,11 @@ def deployment(func_or_class: Any = None, /, **options: Any) -> Any:
 
     The options include `name`, `num_replicas`, `autoscaling_config`, `ray_actor_options`, `user_config`, `max_ongoing_requests` and
     `max_queued_requests`. See docs/guides/python-services.md."""
-    return (lambda target: Deployment(target, options)) if func_or_class is None else Deployment(func_or_class, options)
+    return (
+        (lambda target: Deployment(target, options))
+        if func_or_class is None
+        else Deployment(func_or_class, options)
+    )
 
 
 def _with_items(value: Any, change: Callable[[Any], Any]) -> Any:
@@ -108,7 +133,11 @@ def _with_items(value: Any, change: Callable[[Any], Any]) -> Any:
     elif isinstance(value, dict):
         old = value
     else:
-        old = dict(getattr(value, "__dict__", {})) if dataclasses.is_dataclass(value) and not isinstance(value, type) else {}
+        old = (
+            dict(getattr(value, "__dict__", {}))
+            if dataclasses.is_dataclass(value) and not isinstance(value, type)
+            else {}
+        )
     changed = {key: new for key, item in old.items() if (new := change(item)) is not item}
     if not changed:
         return value
@@ -139,7 +168,11 @@ class Application:
             if value not in names:
                 flat = Application(value.deployment, resolve(value.args), resolve(value.kwargs))
                 name = value.deployment.name
-                names[value] = next(one for index in range(len(members) + 1) if (one := f"{name}_{index}" if index else name) not in members)
+                names[value] = next(
+                    one
+                    for index in range(len(members) + 1)
+                    if (one := f"{name}_{index}" if index else name) not in members
+                )
                 members[names[value]] = flat
             return DeploymentHandle(names[value])
 

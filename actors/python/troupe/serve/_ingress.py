@@ -24,11 +24,17 @@ def ingress(app: Any) -> Callable[..., Any]:
 
 def _bind_routes(router: Any, instance: object) -> None:
     """FastAPI has taken `self` for a query parameter, so each such route is built again. Those of other classes are removed."""
-    own = {base.__qualname__ for base in type(instance).__mro__} | {base.__name__ for base in type(instance).__mro__}
+    own = {base.__qualname__ for base in type(instance).__mro__} | {
+        base.__name__ for base in type(instance).__mro__
+    }
     for route in list(getattr(router, "routes", ())):
         if hasattr(route, "original_router"):
             _bind_routes(route.original_router, instance)
-        if not hasattr(route, "dependant") or not inspect.isfunction(route.endpoint) or list(inspect.signature(route.endpoint).parameters)[:1] != ["self"]:
+        if (
+            not hasattr(route, "dependant")
+            or not inspect.isfunction(route.endpoint)
+            or list(inspect.signature(route.endpoint).parameters)[:1] != ["self"]
+        ):
             continue
         owner = route.endpoint.__qualname__.rpartition(".")[0]
         if owner not in own and owner.rpartition(".")[2] not in own:
@@ -36,7 +42,9 @@ def _bind_routes(router: Any, instance: object) -> None:
             continue
         route.endpoint = route.endpoint.__get__(instance)
         kind: Any = type(route)
-        options = inspect.signature(next(base for base in kind.__mro__ if base.__module__.startswith("fastapi.")).__init__).parameters
+        options = inspect.signature(
+            next(base for base in kind.__mro__ if base.__module__.startswith("fastapi.")).__init__
+        ).parameters
         kind.__init__(route, **{name: getattr(route, name) for name in options if hasattr(route, name)})
     if hasattr(router, "_mark_routes_changed"):
         router._mark_routes_changed()

@@ -49,8 +49,10 @@ def _pickled(name: str, member: Application) -> bytes:
     try:
         _ApplicationPickler(file, protocol=5).dump(member)
     except Exception as error:
-        raise TypeError(f"cannot pickle the deployment {name} with its arguments ({error}); create such objects in its constructor, "
-                        "or use `troupe serve deploy module:application`") from error
+        raise TypeError(
+            f"cannot pickle the deployment {name} with its arguments ({error}); create such objects in its constructor, "
+            "or use `troupe serve deploy module:application`"
+        ) from error
     return file.getvalue()
 
 
@@ -61,10 +63,19 @@ def _own_sources() -> dict[str, tuple[str, bytes]]:
     sources = {}
     for name, module in list(sys.modules.items()):
         spec: Any = getattr(module, "__dict__", {}).get("__spec__")
-        if not isinstance(getattr(spec, "loader", None), importlib.machinery.SourceFileLoader) or name != spec.name or name.lstrip("_").startswith("troupe"):
+        if (
+            not isinstance(getattr(spec, "loader", None), importlib.machinery.SourceFileLoader)
+            or name != spec.name
+            or name.lstrip("_").startswith("troupe")
+        ):
             continue
         path = Path(spec.origin).resolve()
-        if any(map(path.is_relative_to, tops)) and not any(map(path.is_relative_to, installed)) and not {"site-packages", "dist-packages"} & set(path.parts) and path.exists():
+        if (
+            any(map(path.is_relative_to, tops))
+            and not any(map(path.is_relative_to, installed))
+            and not {"site-packages", "dist-packages"} & set(path.parts)
+            and path.exists()
+        ):
             sources[name] = (str(path), path.read_bytes())
     return sources
 
@@ -75,7 +86,9 @@ class _StoredModules(importlib.abc.MetaPathFinder):
     def __init__(self, sources: dict[str, tuple[str, bytes]]) -> None:
         self.sources = sources
 
-    def find_spec(self, name: str, path: object = None, target: object = None) -> importlib.machinery.ModuleSpec | None:
+    def find_spec(
+        self, name: str, path: object = None, target: object = None
+    ) -> importlib.machinery.ModuleSpec | None:
         if name not in self.sources:
             return None
         origin, source = self.sources[name]
@@ -117,7 +130,9 @@ def write(application: Application, directory: Path, *, has_working_dir: bool) -
 def read(entry_module: str) -> StoredApplication:
     stored = pickle.loads(Path(entry_module).with_name("application.pickle").read_bytes())
     if stored["format"] != FORMAT:
-        sys.exit(f"the application has the format {stored['format']}, but this release of Troupe reads only {FORMAT}")
+        sys.exit(
+            f"the application has the format {stored['format']}, but this release of Troupe reads only {FORMAT}"
+        )
     sys.meta_path.insert(0, _StoredModules(stored["sources"]))
     sys.path += [path for path in stored["path"] if path not in sys.path]
     if os.path.isdir(stored["directory"]):

@@ -39,7 +39,9 @@ def _to_response(result: Any) -> Any:
         return responses.Response(result or b"", headers={"content-type": "text/plain"})
     if isinstance(result, str):
         return responses.PlainTextResponse(result)
-    return responses.Response(json.dumps(result, separators=(",", ":"), default=_to_plain), media_type="application/json")
+    return responses.Response(
+        json.dumps(result, separators=(",", ":"), default=_to_plain), media_type="application/json"
+    )
 
 
 def _to_plain(value: Any) -> Any:
@@ -62,8 +64,15 @@ def _call(function: Callable[[], Any]) -> Any:
 
 class Replica:
     def __init__(self, name: str, member: Application, ingress: str) -> None:
-        self.name, self.member, self.ingress, self.settings = name, member, ingress, member.deployment.settings
-        self.threads = ThreadPoolExecutor(_MAX_THREADS)  # The gateway limits the calls, and threads start on demand.
+        self.name, self.member, self.ingress, self.settings = (
+            name,
+            member,
+            ingress,
+            member.deployment.settings,
+        )
+        self.threads = ThreadPoolExecutor(
+            _MAX_THREADS
+        )  # The gateway limits the calls, and threads start on demand.
 
     async def construct(self) -> Any:
         definition: Any = self.member.deployment.func_or_class
@@ -76,7 +85,9 @@ class Replica:
         return instance
 
     async def start(self, link: Link) -> None:
-        context = _context.replica = _context.ReplicaContext(os.environ["TROUPE_MODEL_DEPLOYMENT"], self.name, uuid.uuid4().hex[:8], link, self.ingress)
+        context = _context.replica = _context.ReplicaContext(
+            os.environ["TROUPE_MODEL_DEPLOYMENT"], self.name, uuid.uuid4().hex[:8], link, self.ingress
+        )
         self.instance = context.servable_object = await self.construct()
         given = os.environ.get("TROUPE_MODEL_USER_CONFIG")
         if (user_config := self.settings["user_config"] if given is None else json.loads(given)) is not None:
@@ -88,7 +99,9 @@ class Replica:
         self.server = asgi.Server(self.answer_request if self.application is None else self.application)
         if self.application is not None:
             await self.server.start()
-        await link.serve({"http": self.answer_http, "method": self.answer_call}, {"warning": self.server.warning()})
+        await link.serve(
+            {"http": self.answer_http, "method": self.answer_call}, {"warning": self.server.warning()}
+        )
 
     async def stop(self) -> None:
         await self.server.stop()
@@ -111,14 +124,20 @@ class Replica:
             link.give_up(f"check_health() of {self.name} failed: {error!r}")
 
     def method(self, name: str) -> Callable[..., Any]:
-        found: Any = self.instance if name == "__call__" and inspect.isfunction(self.instance) else getattr(self.instance, name, None)
+        found: Any = (
+            self.instance
+            if name == "__call__" and inspect.isfunction(self.instance)
+            else getattr(self.instance, name, None)
+        )
         if not callable(found):
             raise AttributeError(f"the deployment {self.name} has no method {name}")
         return found  # type: ignore[no-any-return]
 
     async def in_thread(self, function: Callable[..., Any], *args: Any) -> Any:
         context = contextvars.copy_context()
-        return await to_the_end(asyncio.wrap_future(self.threads.submit(lambda: context.run(function, *args))))
+        return await to_the_end(
+            asyncio.wrap_future(self.threads.submit(lambda: context.run(function, *args)))
+        )
 
     async def invoke(self, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
         if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
@@ -137,7 +156,11 @@ class Replica:
         from starlette.requests import Request
 
         function = self.method("__call__")
-        takes_request = function is not self.instance or function.__code__.co_argcount > 0 or inspect.signature(function).parameters
+        takes_request = (
+            function is not self.instance
+            or function.__code__.co_argcount > 0
+            or inspect.signature(function).parameters
+        )
         result = await self.invoke(function, *([Request(scope, receive, send)] if takes_request else []))
         await _to_response(result)(scope, receive, send)
 
@@ -149,13 +172,17 @@ class Replica:
             result = await self.invoke(self.method(name), *args, **kwargs)
             is_generator = inspect.isgenerator(result) or inspect.isasyncgen(result)
             if is_generator and not is_stream:
-                raise TypeError(f"{self.name}.{name}() is a generator; call it through handle.options(stream=True)")
+                raise TypeError(
+                    f"{self.name}.{name}() is a generator; call it through handle.options(stream=True)"
+                )
             if not is_stream:
                 call.end(b"", cloudpickle.dumps(result))
             elif isinstance(result, Iterator | AsyncIterator):
                 await self.stream(call, result)
             else:
-                raise TypeError(f"a handle with stream=True needs a generator, but {self.name}.{name}() returned {type(result).__name__}")
+                raise TypeError(
+                    f"a handle with stream=True needs a generator, but {self.name}.{name}() returned {type(result).__name__}"
+                )
         except Exception as error:
             if not call.is_cancelled:
                 traceback.print_exc()

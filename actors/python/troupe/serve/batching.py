@@ -37,7 +37,9 @@ class _Failure:
 class _Queue:
     """The requests for one object and one multiplexed model."""
 
-    def __init__(self, function: Callable[..., Any], settings: dict[str, Any], on_idle: Callable[[], object]) -> None:
+    def __init__(
+        self, function: Callable[..., Any], settings: dict[str, Any], on_idle: Callable[[], object]
+    ) -> None:
         self.function, self.settings, self.on_idle = function, settings, on_idle
         self.waiting: collections.deque[_Request] = collections.deque()
         self.running: dict[asyncio.Task[None], list[_Request]] = {}
@@ -57,7 +59,10 @@ class _Queue:
         while self.waiting and len(self.running) < self.settings["max_concurrent_batches"]:
             left = self.waiting[0].arrived + self.settings["batch_wait_timeout_s"] - time.monotonic()
             count = 1
-            while count < len(self.waiting) and self.size_of(list(itertools.islice(self.waiting, count + 1))) <= limit:
+            while (
+                count < len(self.waiting)
+                and self.size_of(list(itertools.islice(self.waiting, count + 1))) <= limit
+            ):
                 count += 1
             if left > 0 and count == len(self.waiting) and self.size_of(list(self.waiting)) < limit:
                 self.timer = loop.call_later(left, self.start_due)
@@ -74,17 +79,26 @@ class _Queue:
     def distribute(self, batch: list[_Request], results: Any) -> None:
         if not hasattr(results, "__len__") or len(results) != len(batch):
             got = len(results) if hasattr(results, "__len__") else type(results).__name__
-            raise RayServeException(f"a batched function must return one result for each of its {len(batch)} requests, got {got}")
+            raise RayServeException(
+                f"a batched function must return one result for each of its {len(batch)} requests, got {got}"
+            )
         for request, result in zip(batch, results, strict=True):
-            request.results.put_nowait(_END if result is StopIteration or result is StopAsyncIteration else result)
+            request.results.put_nowait(
+                _END if result is StopIteration or result is StopAsyncIteration else result
+            )
 
     async def run(self, batch: list[_Request]) -> None:
         last: object = _END
         try:
-            if any((len(request.args), request.kwargs.keys()) != (len(batch[0].args), batch[0].kwargs.keys()) for request in batch):
+            if any(
+                (len(request.args), request.kwargs.keys()) != (len(batch[0].args), batch[0].kwargs.keys())
+                for request in batch
+            ):
                 raise ValueError("all calls of a batched function must pass the same arguments")
             args = [list(values) for values in zip(*(request.args for request in batch), strict=True)]
-            result = self.function(*args, **{name: [request.kwargs[name] for request in batch] for name in batch[0].kwargs})
+            result = self.function(
+                *args, **{name: [request.kwargs[name] for request in batch] for name in batch[0].kwargs}
+            )
             if inspect.isasyncgen(result):
                 async for results in result:
                     self.distribute(batch, results)
@@ -98,7 +112,9 @@ class _Queue:
 
     async def results_of(self, request: _Request) -> AsyncIterator[Any]:
         if (size := self.size_of([request])) > self.settings["max_batch_size"]:
-            raise ValueError(f"the size of a request must be at most max_batch_size, {self.settings['max_batch_size']}, got {size}")
+            raise ValueError(
+                f"the size of a request must be at most max_batch_size, {self.settings['max_batch_size']}, got {size}"
+            )
         self.waiting.append(request)
         self.start_due()
         try:
@@ -149,8 +165,14 @@ def _batched(function: Callable[..., Any], settings: dict[str, Any]) -> Any:
     return wrapper
 
 
-def batch(function: Callable[..., Any] | None = None, /, max_batch_size: int = 10, batch_wait_timeout_s: float = 0.01, max_concurrent_batches: int = 1,
-          batch_size_fn: Callable[[list[Any]], int] | None = None) -> Any:
+def batch(
+    function: Callable[..., Any] | None = None,
+    /,
+    max_batch_size: int = 10,
+    batch_wait_timeout_s: float = 0.01,
+    max_concurrent_batches: int = 1,
+    batch_size_fn: Callable[[list[Any]], int] | None = None,
+) -> Any:
     """Combines concurrent calls of a function or method into batches.
 
     The function takes a list for each argument, and returns or yields a list of results. Its callers pass single values.
@@ -160,6 +182,14 @@ def batch(function: Callable[..., Any] | None = None, /, max_batch_size: int = 1
     check_count("max_concurrent_batches", max_concurrent_batches, 1)
     if not batch_wait_timeout_s >= 0:
         raise ValueError(f"batch_wait_timeout_s must be >= 0, got {batch_wait_timeout_s!r}")
-    settings = {"max_batch_size": max_batch_size, "batch_wait_timeout_s": batch_wait_timeout_s, "max_concurrent_batches": max_concurrent_batches,
-                "batch_size_fn": batch_size_fn}
-    return (lambda target: _batched(target, dict(settings))) if function is None else _batched(function, settings)
+    settings = {
+        "max_batch_size": max_batch_size,
+        "batch_wait_timeout_s": batch_wait_timeout_s,
+        "max_concurrent_batches": max_concurrent_batches,
+        "batch_size_fn": batch_size_fn,
+    }
+    return (
+        (lambda target: _batched(target, dict(settings)))
+        if function is None
+        else _batched(function, settings)
+    )

@@ -31,8 +31,13 @@ class AutoscalingConfig:
         refuse(self, "upscaling_factor downscaling_factor downscale_to_zero_delay_s policy")
         check_count("min_replicas", self.min_replicas, 0)
         check_count("max_replicas", self.max_replicas, max(self.min_replicas, 1))
-        if self.initial_replicas is not None and not self.min_replicas <= self.initial_replicas <= self.max_replicas:
-            raise ValueError(f"initial_replicas must be from {self.min_replicas} to {self.max_replicas}, got {self.initial_replicas}")
+        if (
+            self.initial_replicas is not None
+            and not self.min_replicas <= self.initial_replicas <= self.max_replicas
+        ):
+            raise ValueError(
+                f"initial_replicas must be from {self.min_replicas} to {self.max_replicas}, got {self.initial_replicas}"
+            )
         if not self.target_ongoing_requests > 0:
             raise ValueError(f"target_ongoing_requests must be > 0, got {self.target_ongoing_requests!r}")
         for name in ("look_back_period_s", "upscale_delay_s", "downscale_delay_s"):
@@ -41,9 +46,16 @@ class AutoscalingConfig:
 
     def to_member(self) -> dict[str, Any]:
         """Returns the options of a member of a deployment."""
-        times = {"window": self.look_back_period_s, "up": self.upscale_delay_s, "down": self.downscale_delay_s}
+        times = {
+            "window": self.look_back_period_s,
+            "up": self.upscale_delay_s,
+            "down": self.downscale_delay_s,
+        }
         rules = {"min": self.min_replicas, "max": self.max_replicas, "target": self.target_ongoing_requests}
-        return {"replicas": self.initial_replicas or self.min_replicas or 1, "autoscaling": rules | {key: round(1000 * time) for key, time in times.items()}}
+        return {
+            "replicas": self.initial_replicas or self.min_replicas or 1,
+            "autoscaling": rules | {key: round(1000 * time) for key, time in times.items()},
+        }
 
 
 @dataclasses.dataclass

@@ -15,7 +15,12 @@ from _troupe_serve.link import CANCELLED, FAIL, PART, Part, join_fields
 from .._native import ObjectRef
 from ..exceptions import ActorDiedError, _unpack
 from . import _calls, _context
-from .exceptions import BackPressureError, DeploymentUnavailableError, RayServeException, RequestCancelledError
+from .exceptions import (
+    BackPressureError,
+    DeploymentUnavailableError,
+    RayServeException,
+    RequestCancelledError,
+)
 
 _FAILURES: dict[int, type[Exception]] = {
     400: ValueError, 429: BackPressureError, CANCELLED: RequestCancelledError, 502: ActorDiedError, 503: DeploymentUnavailableError, 504: TimeoutError,
@@ -50,12 +55,20 @@ class _Pending:
         async def wait() -> Any:
             return await self
 
-        return asyncio.run_coroutine_threadsafe(wait(), self._loop) if isinstance(self._future, asyncio.Task) else self._future
+        return (
+            asyncio.run_coroutine_threadsafe(wait(), self._loop)
+            if isinstance(self._future, asyncio.Task)
+            else self._future
+        )
 
     def __await__(self) -> Generator[Any, None, Any]:
         is_here = isinstance(self._future, asyncio.Task) and asyncio.get_running_loop() is self._loop
         try:
-            return (yield from (self._future if is_here else asyncio.wrap_future(self._for_other_thread())).__await__())  # type: ignore[union-attr]
+            return (
+                yield from (
+                    self._future if is_here else asyncio.wrap_future(self._for_other_thread())
+                ).__await__()
+            )  # type: ignore[union-attr]
         except asyncio.CancelledError:
             if not self._is_cancelled:
                 raise
@@ -64,7 +77,9 @@ class _Pending:
     def result(self, *, timeout_s: float | None = None) -> Any:
         """Waits for the result. The call continues after a TimeoutError."""
         if asyncio._get_running_loop() is self._loop:
-            raise RuntimeError("result() would block the replica's event loop; use `await response` in async code")
+            raise RuntimeError(
+                "result() would block the replica's event loop; use `await response` in async code"
+            )
         future = self._for_other_thread()
         try:
             return future.result(timeout_s)
@@ -125,13 +140,16 @@ class DeploymentResponseGenerator:
         return self
 
     async def __anext__(self) -> Any:
-        following: Any = self._next() if asyncio.get_running_loop() is self._call._loop else _Pending(self._next())
+        following: Any = (
+            self._next() if asyncio.get_running_loop() is self._call._loop else _Pending(self._next())
+        )
         for item in await following:
             return item
         raise StopAsyncIteration
 
     def cancel(self) -> None:
         """Cancels the call."""
+
         def cancel_call(opened: Any) -> None:
             if not opened.cancelled() and opened.exception() is None:
                 loop.call_soon_threadsafe(opened.result().cancel)
@@ -151,8 +169,13 @@ class DeploymentResponseGenerator:
 async def _open(head: bytes, body: bytes | tuple[tuple[Any, ...], dict[str, Any]]) -> Any:
     """Arguments that are responses or references are replaced by their values."""
     if not isinstance(body, bytes):
-        args = [await value if isinstance(value, DeploymentResponse | ObjectRef) else value for value in body[0]]
-        kwargs = {name: await value if isinstance(value, DeploymentResponse | ObjectRef) else value for name, value in body[1].items()}
+        args = [
+            await value if isinstance(value, DeploymentResponse | ObjectRef) else value for value in body[0]
+        ]
+        kwargs = {
+            name: await value if isinstance(value, DeploymentResponse | ObjectRef) else value
+            for name, value in body[1].items()
+        }
         body = cloudpickle.dumps((args, kwargs))
     return _calls.channel().call(head, body)
 
@@ -171,13 +194,24 @@ async def _only_result(head: bytes, body: Any, decode: Callable[[bytes], Any]) -
 
 
 def _respond(head: bytes, body: Any, decode: Callable[[bytes], Any], is_stream: bool) -> Any:
-    return DeploymentResponseGenerator(_open(head, body), decode) if is_stream else DeploymentResponse(_only_result(head, body, decode))
+    return (
+        DeploymentResponseGenerator(_open(head, body), decode)
+        if is_stream
+        else DeploymentResponse(_only_result(head, body, decode))
+    )
 
 
 class DeploymentHandle:
     """Calls a deployment: `handle.remote(x)` or `handle.method.remote(x)`. Within an application, a call stays in the caller's version."""
 
-    def __init__(self, deployment_name: str, app_name: str | None = None, method_name: str = "__call__", stream: bool = False, model_id: str = "") -> None:
+    def __init__(
+        self,
+        deployment_name: str,
+        app_name: str | None = None,
+        method_name: str = "__call__",
+        stream: bool = False,
+        model_id: str = "",
+    ) -> None:
         """An empty deployment is the application's ingress. Without an application, it is that of the calling replica."""
         self.deployment_name, self._app_name = deployment_name, app_name
         self._options = (method_name, stream, model_id)
@@ -198,9 +232,18 @@ class DeploymentHandle:
             raise AttributeError(name)
         return self.options(method_name=name)
 
-    def options(self, *, method_name: str | None = None, stream: bool | None = None, multiplexed_model_id: str | None = None) -> DeploymentHandle:
+    def options(
+        self,
+        *,
+        method_name: str | None = None,
+        stream: bool | None = None,
+        multiplexed_model_id: str | None = None,
+    ) -> DeploymentHandle:
         """Returns a handle with these options. With `stream`, calls return the items of a generator."""
-        options: Any = (old if new is None else new for old, new in zip(self._options, (method_name, stream, multiplexed_model_id), strict=True))
+        options: Any = (
+            old if new is None else new
+            for old, new in zip(self._options, (method_name, stream, multiplexed_model_id), strict=True)
+        )
         return DeploymentHandle(self.deployment_name, self._app_name, *options)
 
     def remote(self, /, *args: Any, **kwargs: Any) -> Any:
@@ -209,9 +252,29 @@ class DeploymentHandle:
         application, member = self._app_name or "", self.deployment_name
         if (replica := _context.replica) is not None and application in ("", replica.app_name):
             application, member = "", member or replica.ingress
-        head = join_fields([field.encode() for field in ("method", application, member, "0", method, "stream" if is_stream else "", model_id)])
-        has_pending = any(isinstance(value, DeploymentResponse | ObjectRef) for value in (*args, *kwargs.values()))
-        return _respond(head, (args, kwargs) if has_pending else cloudpickle.dumps((args, kwargs)), pickle.loads, is_stream)
+        head = join_fields(
+            [
+                field.encode()
+                for field in (
+                    "method",
+                    application,
+                    member,
+                    "0",
+                    method,
+                    "stream" if is_stream else "",
+                    model_id,
+                )
+            ]
+        )
+        has_pending = any(
+            isinstance(value, DeploymentResponse | ObjectRef) for value in (*args, *kwargs.values())
+        )
+        return _respond(
+            head,
+            (args, kwargs) if has_pending else cloudpickle.dumps((args, kwargs)),
+            pickle.loads,
+            is_stream,
+        )
 
 
 class ModelHandle:
@@ -228,5 +291,22 @@ class ModelHandle:
         """Takes arrays by the names of the inputs. The response is a dict of arrays."""
         from _troupe_serve import results, tensors  # They import NumPy.
 
-        head = join_fields([field.encode() for field in ("infer", self.deployment, self.model, "0", json.dumps(dict(parameters or {})), "")])
-        return _respond(head, tensors.pack((name, results.to_array(value)) for name, value in inputs.items()), tensors.unpack, self.stream)
+        head = join_fields(
+            [
+                field.encode()
+                for field in (
+                    "infer",
+                    self.deployment,
+                    self.model,
+                    "0",
+                    json.dumps(dict(parameters or {})),
+                    "",
+                )
+            ]
+        )
+        return _respond(
+            head,
+            tensors.pack((name, results.to_array(value)) for name, value in inputs.items()),
+            tensors.unpack,
+            self.stream,
+        )

@@ -20,7 +20,9 @@ def multiplexed(func: Callable[..., Any] | None = None, max_num_models_per_repli
         return functools.partial(multiplexed, max_num_models_per_replica=max_num_models_per_replica)
     if not inspect.iscoroutinefunction(func):
         raise TypeError(f"@serve.multiplexed needs a function that is defined with `async def`, got {func!r}")
-    check_count("max_num_models_per_replica", 1 if max_num_models_per_replica == -1 else max_num_models_per_replica, 1)
+    check_count(
+        "max_num_models_per_replica", 1 if max_num_models_per_replica == -1 else max_num_models_per_replica, 1
+    )
     loader = func
     models: dict[str, asyncio.Future[Any]] = {}  # The one that was used last comes last.
 
@@ -32,7 +34,9 @@ def multiplexed(func: Callable[..., Any] | None = None, max_num_models_per_repli
         if known is None or (known.done() and (known.cancelled() or known.exception() is not None)):
             if len(models) == max_num_models_per_replica:
                 del models[next(iter(models))]
-            known = contextvars.Context().run(asyncio.ensure_future, loader(*args))  # Other requests wait for it too.
+            known = contextvars.Context().run(
+                asyncio.ensure_future, loader(*args)
+            )  # Other requests wait for it too.
         models[model_id] = known
         return await asyncio.shield(known)
 

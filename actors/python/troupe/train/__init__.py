@@ -18,13 +18,38 @@ from types import ModuleType as _ModuleType
 from .._runs import Checkpoint, CheckpointConfig, FailureConfig
 from ._config import CheckpointUploadMode, DataConfig, RunConfig, ScalingConfig, TorchConfig, UserCallback
 from ._results import Result, TrainingFailedError, WorkerGroupError
-from ._session import PreemptionInfo, TrainContext, get_checkpoint, get_context, get_dataset_shard, get_preemption_info, report
+from ._session import (
+    PreemptionInfo,
+    TrainContext,
+    get_checkpoint,
+    get_context,
+    get_dataset_shard,
+    get_preemption_info,
+    report,
+)
 from ._trainer import TorchTrainer
 
 __all__ = [
-    "Checkpoint", "CheckpointConfig", "CheckpointUploadMode", "DataConfig", "FailureConfig", "PreemptionInfo", "Result", "RunConfig", "ScalingConfig",
-    "TorchConfig", "TorchTrainer", "TrainContext", "TrainingFailedError", "UserCallback", "WorkerGroupError", "get_checkpoint", "get_context",
-    "get_dataset_shard", "get_preemption_info", "report",
+    "Checkpoint",
+    "CheckpointConfig",
+    "CheckpointUploadMode",
+    "DataConfig",
+    "FailureConfig",
+    "PreemptionInfo",
+    "Result",
+    "RunConfig",
+    "ScalingConfig",
+    "TorchConfig",
+    "TorchTrainer",
+    "TrainContext",
+    "TrainingFailedError",
+    "UserCallback",
+    "WorkerGroupError",
+    "get_checkpoint",
+    "get_context",
+    "get_dataset_shard",
+    "get_preemption_info",
+    "report",
 ]
 
 

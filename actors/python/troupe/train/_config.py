@@ -39,9 +39,15 @@ class ScalingConfig:
         check_count("num_workers", self.min_workers, 1)
         check_count("the maximum of num_workers", self.max_workers, self.min_workers)
         if self.use_gpu != (self.resources.get("GPU", 0) > 0):
-            raise ValueError(f"resources_per_worker must have a GPU exactly if use_gpu is set, got {self.resources_per_worker} and use_gpu={self.use_gpu}")
-        if self.min_workers < self.max_workers and (self.require_topology or self.placement_strategy.startswith("STRICT")):
-            raise ValueError(f"num_workers must be one number with require_topology or a strict placement_strategy, got {self.num_workers}")
+            raise ValueError(
+                f"resources_per_worker must have a GPU exactly if use_gpu is set, got {self.resources_per_worker} and use_gpu={self.use_gpu}"
+            )
+        if self.min_workers < self.max_workers and (
+            self.require_topology or self.placement_strategy.startswith("STRICT")
+        ):
+            raise ValueError(
+                f"num_workers must be one number with require_topology or a strict placement_strategy, got {self.num_workers}"
+            )
 
     @property
     def min_workers(self) -> int:
@@ -85,7 +91,9 @@ class DataConfig:
 
     def __post_init__(self) -> None:
         if isinstance(self.datasets_to_split, str) and self.datasets_to_split != "all":
-            raise ValueError(f'datasets_to_split must be "all" or a list of names, got {self.datasets_to_split!r}')
+            raise ValueError(
+                f'datasets_to_split must be "all" or a list of names, got {self.datasets_to_split!r}'
+            )
 
 
 class CheckpointUploadMode(enum.Enum):
@@ -121,5 +129,7 @@ class RunConfig(_runs.RunConfig):
         refuse(self, "storage_filesystem sync_config log_to_file")
         if self.storage_path is not None:
             self.storage_path = storage_place("storage_path", self.storage_path)
-        if others := [callback for callback in self.callbacks or () if not isinstance(callback, UserCallback)]:
+        if others := [
+            callback for callback in self.callbacks or () if not isinstance(callback, UserCallback)
+        ]:
             raise ValueError(f"callbacks must be instances of UserCallback, got {others[0]!r}")

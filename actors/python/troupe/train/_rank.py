@@ -55,7 +55,13 @@ class _Heartbeat:
         samples: list[tuple[int, int]] = []
         while True:
             is_still = samples and samples[0][1] == samples[-1][1]
-            stack = _own_frames(traceback.extract_stack(sys._current_frames()[threading.main_thread().ident or 0])) if is_still else ""
+            stack = (
+                _own_frames(
+                    traceback.extract_stack(sys._current_frames()[threading.main_thread().ident or 0])
+                )
+                if is_still
+                else ""
+            )
             try:
                 directive = self._link.beat(running[0].next_report if running else 0, samples, stack)
             except TroupeError:
@@ -74,13 +80,33 @@ def _printable(text: str) -> str:
 
 
 def _own_frames(frames: traceback.StackSummary) -> str:
-    return _printable("".join(traceback.format_list([frame for frame in frames if os.path.isfile(frame.filename) and frame.filename not in (__file__, _worker.__file__)])))
+    return _printable(
+        "".join(
+            traceback.format_list(
+                [
+                    frame
+                    for frame in frames
+                    if os.path.isfile(frame.filename) and frame.filename not in (__file__, _worker.__file__)
+                ]
+            )
+        )
+    )
 
 
 def _set_variables(own: _native.RankAssignment) -> list[int]:
     """Returns the indices of this rank's GPUs. It precedes the user's imports, which may initialize CUDA."""
-    numbers = {"RANK": own.rank, "WORLD_SIZE": own.ranks, "LOCAL_RANK": own.local_rank, "LOCAL_WORLD_SIZE": own.local_ranks, "NODE_RANK": own.node_rank}
-    os.environ.update({name: str(number) for name, number in numbers.items()}, MASTER_ADDR=own.first_address, MASTER_PORT=str(own.first_port))
+    numbers = {
+        "RANK": own.rank,
+        "WORLD_SIZE": own.ranks,
+        "LOCAL_RANK": own.local_rank,
+        "LOCAL_WORLD_SIZE": own.local_ranks,
+        "NODE_RANK": own.node_rank,
+    }
+    os.environ.update(
+        {name: str(number) for name, number in numbers.items()},
+        MASTER_ADDR=own.first_address,
+        MASTER_PORT=str(own.first_port),
+    )
     visible = list(dict.fromkeys(filter(None, own.gpus_of_node.split(","))))
     gpus = [visible.index(gpu) for gpu in os.environ.get("CUDA_VISIBLE_DEVICES", "").split(",") if gpu]
     if gpus:
@@ -94,8 +120,22 @@ def _join_group(context: TrainContext) -> None:
     os.environ["ACCELERATE_TORCH_DEVICE"] = str(get_device())
     with _listeners.pop() as listener:
         descriptor = listener.detach() if own.rank == 0 else None
-    store = torch.distributed.TCPStore(own.first_address, own.first_port, own.ranks, own.rank == 0, timeout, wait_for_workers=False, master_listen_fd=descriptor)
-    torch.distributed.init_process_group(config.backend or ("nccl" if context.gpus else "gloo"), store=store, rank=own.rank, world_size=own.ranks, timeout=timeout)
+    store = torch.distributed.TCPStore(
+        own.first_address,
+        own.first_port,
+        own.ranks,
+        own.rank == 0,
+        timeout,
+        wait_for_workers=False,
+        master_listen_fd=descriptor,
+    )
+    torch.distributed.init_process_group(
+        config.backend or ("nccl" if context.gpus else "gloo"),
+        store=store,
+        rank=own.rank,
+        world_size=own.ranks,
+        timeout=timeout,
+    )
 
 
 def _call(link: _native.RankLink, load: Callable[[], Work]) -> bytes:
@@ -120,9 +160,17 @@ def run(link: _native.RankLink, load: Callable[[], Work]) -> bool:
     try:
         text, may_follow_a_peer, value = "", False, _call(link, load)
     except BaseException as error:
-        while (frames := error.__traceback__) and frames.tb_next and frames.tb_frame.f_code.co_filename == __file__:
+        while (
+            (frames := error.__traceback__)
+            and frames.tb_next
+            and frames.tb_frame.f_code.co_filename == __file__
+        ):
             error.__traceback__ = frames.tb_next
-        text, may_follow_a_peer, value = _printable("".join(traceback.format_exception(error))), isinstance(error, RuntimeError), pickle.dumps(_pack(error))
+        text, may_follow_a_peer, value = (
+            _printable("".join(traceback.format_exception(error))),
+            isinstance(error, RuntimeError),
+            pickle.dumps(_pack(error)),
+        )
     sys.stdout.flush()
     link.end(running[0].next_report if running else 0, heartbeat.sample(), text, may_follow_a_peer, value)
     return threading.Event().wait()

@@ -70,12 +70,17 @@ class Result(_runs.Result):
         """Reads the checkpoints of the run in `storage_path`/`name`."""
         result = read_result(storage_place("path", path), CheckpointConfig(), [])
         if result.checkpoint is None:
-            raise RuntimeError(f"{path} has no checkpoint of a training; its directory is storage_path/name of the RunConfig")
+            raise RuntimeError(
+                f"{path} has no checkpoint of a training; its directory is storage_path/name of the RunConfig"
+            )
         return result
 
 
 def read_result(place: str, config: CheckpointConfig, reports: list[Metrics]) -> Result:
-    checkpoints = [(stored_checkpoint(f"{place}/{name}"), json.loads(metrics)) for name, metrics in _native.read_checkpoints(place)]
+    checkpoints = [
+        (stored_checkpoint(f"{place}/{name}"), json.loads(metrics))
+        for name, metrics in _native.read_checkpoints(place)
+    ]
     checkpoint, metrics = checkpoints[-1] if checkpoints else (None, reports[-1] if reports else {})
     best = dataclasses.replace(config, num_to_keep=None).kept(checkpoints)
     return Result(metrics, checkpoint, None, place, best, reports or [metrics for _, metrics in checkpoints])

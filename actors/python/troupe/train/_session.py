@@ -69,7 +69,9 @@ class TrainContext:
         self.next_report = self.assignment.first_report
         self.wants_checkpoint = False
         self.gpus: list[int] = []  # The indices of its own among those that it sees.
-        self.checkpoint = stored_checkpoint(self.assignment.checkpoint) if self.assignment.checkpoint else None
+        self.checkpoint = (
+            stored_checkpoint(self.assignment.checkpoint) if self.assignment.checkpoint else None
+        )
         self._link = link
         self._lock = threading.Lock()
         self._uploader = concurrent.futures.ThreadPoolExecutor(1, "checkpoint upload")
@@ -111,13 +113,25 @@ class TrainContext:
         if upload:
             upload.result()
 
-    def report(self, metrics: Mapping[str, Any], checkpoint: Checkpoint | None, name: str, is_async: bool, deletes: bool) -> None:
+    def report(
+        self,
+        metrics: Mapping[str, Any],
+        checkpoint: Checkpoint | None,
+        name: str,
+        is_async: bool,
+        deletes: bool,
+    ) -> None:
         text = json.dumps(dict(metrics), default=_json_value)
         flat, config = flattened(json.loads(text)), self.work.checkpoint_config
         attribute = config.checkpoint_score_attribute
         if checkpoint and attribute and attribute not in flat and self.assignment.rank == 0:
-            raise ValueError(f"a report with a checkpoint must have the checkpoint_score_attribute {attribute}, got {', '.join(flat)}")
-        loss, score = next((_finite(flat[key]) for key in _LOSS_NAMES if key in flat), None), _finite(flat.get(attribute or ""))
+            raise ValueError(
+                f"a report with a checkpoint must have the checkpoint_score_attribute {attribute}, got {', '.join(flat)}"
+            )
+        loss, score = (
+            next((_finite(flat[key]) for key in _LOSS_NAMES if key in flat), None),
+            _finite(flat.get(attribute or "")),
+        )
         score = -score if score is not None and config.checkpoint_score_order == "min" else score
 
         def send() -> None:
@@ -165,12 +179,19 @@ def get_context() -> TrainContext:
     if _trial():
         return _trial().get_context()  # type: ignore[no-any-return]
     if not running:
-        raise RuntimeError("this function of troupe.train works only in a training loop, which TorchTrainer.fit() calls")
+        raise RuntimeError(
+            "this function of troupe.train works only in a training loop, which TorchTrainer.fit() calls"
+        )
     return running[0]
 
 
-def report(metrics: Mapping[str, Any], checkpoint: Checkpoint | None = None, checkpoint_dir_name: str | None = None,
-           checkpoint_upload_mode: CheckpointUploadMode = CheckpointUploadMode.SYNC, delete_local_checkpoint_after_upload: bool | None = None) -> None:
+def report(
+    metrics: Mapping[str, Any],
+    checkpoint: Checkpoint | None = None,
+    checkpoint_dir_name: str | None = None,
+    checkpoint_upload_mode: CheckpointUploadMode = CheckpointUploadMode.SYNC,
+    delete_local_checkpoint_after_upload: bool | None = None,
+) -> None:
     """Reports metrics, and optionally a checkpoint.
 
     All ranks must call it equally often. The files that they pass are merged into one checkpoint, which exists only when all have
@@ -178,11 +199,21 @@ def report(metrics: Mapping[str, Any], checkpoint: Checkpoint | None = None, che
     if _trial():
         return _trial().report(metrics, checkpoint=checkpoint)  # type: ignore[no-any-return]
     if not isinstance(metrics, Mapping) or not isinstance(checkpoint, Checkpoint | None):
-        raise TypeError(f"report() takes a dict of metrics and optionally a Checkpoint, got {metrics!r} and {checkpoint!r}")
+        raise TypeError(
+            f"report() takes a dict of metrics and optionally a Checkpoint, got {metrics!r} and {checkpoint!r}"
+        )
     if (name := checkpoint_dir_name or "").startswith(".") or "/" in name:
-        raise ValueError(f"checkpoint_dir_name must be a name without slashes that is not hidden, got {name!r}")
+        raise ValueError(
+            f"checkpoint_dir_name must be a name without slashes that is not hidden, got {name!r}"
+        )
     is_async = CheckpointUploadMode(checkpoint_upload_mode) is CheckpointUploadMode.ASYNC
-    return get_context().report(metrics, checkpoint, name, is_async, is_async if delete_local_checkpoint_after_upload is None else delete_local_checkpoint_after_upload)
+    return get_context().report(
+        metrics,
+        checkpoint,
+        name,
+        is_async,
+        is_async if delete_local_checkpoint_after_upload is None else delete_local_checkpoint_after_upload,
+    )
 
 
 def get_checkpoint() -> Checkpoint | None:
@@ -194,7 +225,9 @@ def get_dataset_shard(dataset_name: str) -> Any:
     """Returns this rank's iterator of one of the trainer's datasets."""
     shards = get_context().work.shards
     if dataset_name not in shards:
-        raise KeyError(f"dataset_name must be one of the trainer's datasets ({', '.join(shards) or 'it has none'}), got {dataset_name!r}")
+        raise KeyError(
+            f"dataset_name must be one of the trainer's datasets ({', '.join(shards) or 'it has none'}), got {dataset_name!r}"
+        )
     return shards[dataset_name]
 
 

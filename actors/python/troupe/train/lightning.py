@@ -13,7 +13,9 @@ from ._config import CheckpointUploadMode
 from ._session import get_checkpoint, get_context, report
 from .torch import get_device
 
-_lightning: Any = importlib.import_module("lightning.pytorch" if importlib.util.find_spec("lightning") else "pytorch_lightning")
+_lightning: Any = importlib.import_module(
+    "lightning.pytorch" if importlib.util.find_spec("lightning") else "pytorch_lightning"
+)
 _environments: Any = importlib.import_module(f"{_lightning.__name__}.plugins.environments")
 
 
@@ -63,9 +65,14 @@ class ReportCallback(_lightning.callbacks.Callback):  # type: ignore[misc]
 
     CHECKPOINT_NAME = "checkpoint.ckpt"
 
-    def __init__(self, checkpoint_upload_mode: CheckpointUploadMode | None = None, checkpoint_frequency: int = 1) -> None:
+    def __init__(
+        self, checkpoint_upload_mode: CheckpointUploadMode | None = None, checkpoint_frequency: int = 1
+    ) -> None:
         check_count("checkpoint_frequency", checkpoint_frequency, 1)
-        self._mode, self._frequency = checkpoint_upload_mode or CheckpointUploadMode.SYNC, checkpoint_frequency
+        self._mode, self._frequency = (
+            checkpoint_upload_mode or CheckpointUploadMode.SYNC,
+            checkpoint_frequency,
+        )
 
     def on_train_epoch_end(self, trainer: Any, pl_module: Any) -> None:
         if (trainer.current_epoch + 1) % self._frequency:
@@ -84,8 +91,10 @@ def prepare_trainer(trainer: Any) -> Any:
     """Checks the strategy and the environment. The Trainer's fit() continues from ReportCallback's checkpoint, unless it is given another."""
     environment = getattr(trainer.strategy, "cluster_environment", None)
     if not isinstance(trainer.strategy, _OnOwnDevice) or not isinstance(environment, Environment):
-        raise RuntimeError("the Trainer needs a strategy and the plugin Environment of troupe.train.lightning, "
-                           f"got {type(trainer.strategy).__name__} and {type(environment).__name__}")
+        raise RuntimeError(
+            "the Trainer needs a strategy and the plugin Environment of troupe.train.lightning, "
+            f"got {type(trainer.strategy).__name__} and {type(environment).__name__}"
+        )
     plain_fit = trainer.fit
 
     def fit(*args: Any, **kwargs: Any) -> Any:
@@ -94,7 +103,9 @@ def prepare_trainer(trainer: Any) -> Any:
             return plain_fit(*args, **kwargs)
         with checkpoint.as_directory() as directory:
             saved = os.path.join(directory, ReportCallback.CHECKPOINT_NAME)
-            return plain_fit(*args, **kwargs | ({"ckpt_path": saved} if os.path.exists(saved) else {}))  # The loop restores its own formats.
+            return plain_fit(
+                *args, **kwargs | ({"ckpt_path": saved} if os.path.exists(saved) else {})
+            )  # The loop restores its own formats.
 
     trainer.fit = fit
     return trainer

@@ -15,7 +15,15 @@ from ._config import TorchConfig
 from ._session import get_context
 from ._trainer import TorchTrainer
 
-__all__ = ["TorchConfig", "TorchTrainer", "enable_reproducibility", "get_device", "get_devices", "prepare_data_loader", "prepare_model"]
+__all__ = [
+    "TorchConfig",
+    "TorchTrainer",
+    "enable_reproducibility",
+    "get_device",
+    "get_devices",
+    "prepare_data_loader",
+    "prepare_model",
+]
 
 _LOADER_SETTINGS = "num_workers collate_fn pin_memory timeout worker_init_fn multiprocessing_context generator prefetch_factor persistent_workers"
 
@@ -39,11 +47,19 @@ def enable_reproducibility(seed: int = 0) -> None:
     torch.backends.cudnn.benchmark = False
 
 
-def prepare_model(model: Any, move_to_device: Any = True, parallel_strategy: str | None = "ddp", parallel_strategy_kwargs: Mapping[str, Any] | None = None) -> Any:
+def prepare_model(
+    model: Any,
+    move_to_device: Any = True,
+    parallel_strategy: str | None = "ddp",
+    parallel_strategy_kwargs: Mapping[str, Any] | None = None,
+) -> Any:
     """Moves the model to the rank's device, and wraps it if there are several ranks or could be. For FSDP2, call fully_shard() instead."""
     if parallel_strategy not in ("ddp", "fsdp", None):
         raise ValueError(f'parallel_strategy must be "ddp", "fsdp" or None, got {parallel_strategy!r}')
-    context, device = get_context(), move_to_device if isinstance(move_to_device, torch.device) else get_device()
+    context, device = (
+        get_context(),
+        move_to_device if isinstance(move_to_device, torch.device) else get_device(),
+    )
     model = model.to(device) if move_to_device else model
     # The names in the state of an elastic training's model must not depend on the number of ranks.
     if parallel_strategy is None or (context.get_world_size() == 1 and not context.work.is_elastic):
@@ -53,7 +69,9 @@ def prepare_model(model: Any, move_to_device: Any = True, parallel_strategy: str
 
         return FullyShardedDataParallel(model, **parallel_strategy_kwargs or {})
     placement = {"device_ids": [device], "output_device": device} if device.type == "cuda" else {}
-    return torch.nn.parallel.DistributedDataParallel(model, **placement | dict(parallel_strategy_kwargs or {}))
+    return torch.nn.parallel.DistributedDataParallel(
+        model, **placement | dict(parallel_strategy_kwargs or {})
+    )
 
 
 class _Batches:
@@ -62,14 +80,20 @@ class _Batches:
     def __init__(self, loader: Any) -> None:
         context = get_context()
         self._rank, self.ranks = context.get_world_rank(), context.get_world_size()
-        self._order = data.DistributedSampler(loader.dataset, 1, 0, shuffle=not isinstance(loader.sampler, data.SequentialSampler))
+        self._order = data.DistributedSampler(
+            loader.dataset, 1, 0, shuffle=not isinstance(loader.sampler, data.SequentialSampler)
+        )
         self.step, self._drops_last = loader.batch_size * self.ranks, loader.drop_last
         self.pads = not context.work.is_elastic
         self.epoch = self.position = 0
         self.is_epoch_set = False
 
     def set_epoch(self, epoch: int) -> None:
-        self.epoch, self.position, self.is_epoch_set = epoch, self.position if epoch == self.epoch else 0, True
+        self.epoch, self.position, self.is_epoch_set = (
+            epoch,
+            self.position if epoch == self.epoch else 0,
+            True,
+        )
 
     def bounds(self, position: int) -> list[int]:
         """Returns where the steps begin, and where the last one ends, which is beyond the data if it is padded."""
@@ -78,7 +102,10 @@ class _Batches:
         bounds = list(range(position, end + 1, self.step))
         if self._drops_last or bounds[-1] == end:
             return bounds
-        return [*(bounds if end - bounds[-1] >= self.ranks else bounds[:-1]), end]  # Each rank needs a sample in each step.
+        return [
+            *(bounds if end - bounds[-1] >= self.ranks else bounds[:-1]),
+            end,
+        ]  # Each rank needs a sample in each step.
 
     def __len__(self) -> int:
         return len(self.bounds(0)) - 1
@@ -86,7 +113,10 @@ class _Batches:
     def __iter__(self) -> Iterator[list[int]]:
         self._order.set_epoch(self.epoch)
         order, bounds = list(self._order), self.bounds(self.position)
-        return ([order[index % len(order)] for index in range(start + self._rank, end, self.ranks)] for start, end in zip(bounds, bounds[1:], strict=False))
+        return (
+            [order[index % len(order)] for index in range(start + self._rank, end, self.ranks)]
+            for start, end in zip(bounds, bounds[1:], strict=False)
+        )
 
 
 def _moved(value: Any, device: Any) -> Any:
@@ -111,7 +141,11 @@ class PreparedLoader:
         self._is_restored = self._has_begun = False
         if self._batches is not None:
             self.sampler = self._batches
-            self._loader = data.DataLoader(loader.dataset, batch_sampler=self._batches, **{name: getattr(loader, name) for name in _LOADER_SETTINGS.split()})
+            self._loader = data.DataLoader(
+                loader.dataset,
+                batch_sampler=self._batches,
+                **{name: getattr(loader, name) for name in _LOADER_SETTINGS.split()},
+            )
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
@@ -137,7 +171,9 @@ class PreparedLoader:
 
     def _divided(self) -> _Batches:
         if self._batches is None:
-            raise TypeError("only a loader that prepare_data_loader() has divided among the ranks has a state")
+            raise TypeError(
+                "only a loader that prepare_data_loader() has divided among the ranks has a state"
+            )
         return self._batches
 
     def state_dict(self) -> dict[str, int]:
@@ -152,15 +188,31 @@ class PreparedLoader:
         batches.pads &= state["ranks"] == batches.ranks
 
 
-def prepare_data_loader(data_loader: Any, add_dist_sampler: bool = True, move_to_device: bool = True, auto_transfer: bool = True) -> PreparedLoader:
+def prepare_data_loader(
+    data_loader: Any, add_dist_sampler: bool = True, move_to_device: bool = True, auto_transfer: bool = True
+) -> PreparedLoader:
     """Gives each rank its share of the samples, on its device. `batch_size` is that of one rank.
 
     The last step of an epoch repeats a few samples so that the batches have equal sizes, unless the number of ranks can change."""
-    is_divisible = add_dist_sampler and not isinstance(data_loader.dataset, data.IterableDataset) and not isinstance(data_loader.sampler, data.DistributedSampler)
+    is_divisible = (
+        add_dist_sampler
+        and not isinstance(data_loader.dataset, data.IterableDataset)
+        and not isinstance(data_loader.sampler, data.DistributedSampler)
+    )
     sampler = data_loader.sampler
-    is_plain = data_loader.batch_size is not None and (type(sampler) is data.SequentialSampler or (
-        type(sampler) is data.RandomSampler and not sampler.replacement and len(sampler) == len(data_loader.dataset)))
+    is_plain = data_loader.batch_size is not None and (
+        type(sampler) is data.SequentialSampler
+        or (
+            type(sampler) is data.RandomSampler
+            and not sampler.replacement
+            and len(sampler) == len(data_loader.dataset)
+        )
+    )
     if is_divisible and not is_plain and get_context().get_world_size() > 1:
-        raise ValueError("prepare_data_loader() would replace this loader's own sampler; divide the samples among the ranks in it, and pass add_dist_sampler=False")
+        raise ValueError(
+            "prepare_data_loader() would replace this loader's own sampler; divide the samples among the ranks in it, and pass add_dist_sampler=False"
+        )
     device = get_device()
-    return PreparedLoader(data_loader, is_divisible and is_plain, device if move_to_device and device.type != "cpu" else None)
+    return PreparedLoader(
+        data_loader, is_divisible and is_plain, device if move_to_device and device.type != "cpu" else None
+    )

@@ -15,8 +15,21 @@ The controller of `troupe sweep` runs the sweep. Data frames need pandas. See do
 from .._runs import Checkpoint, CheckpointConfig, FailureConfig, Result, RunConfig
 from . import schedulers, search
 from ._analysis import CLIReporter, ExperimentAnalysis, JupyterNotebookReporter, SyncConfig, run
-from ._domains import (choice, grid_search, lograndint, loguniform, qlograndint, qloguniform, qrandint, qrandn, quniform, randint, randn, sample_from,
-                       uniform)
+from ._domains import (
+    choice,
+    grid_search,
+    lograndint,
+    loguniform,
+    qlograndint,
+    qloguniform,
+    qrandint,
+    qrandn,
+    quniform,
+    randint,
+    randn,
+    sample_from,
+    uniform,
+)
 from ._plan import TuneConfig
 from ._results import ResultGrid, TuneError
 from ._trainable import PlacementGroupFactory, Trainable, with_parameters, with_resources
@@ -24,8 +37,41 @@ from ._trial import TuneContext, get_checkpoint, get_context, report
 from ._tuner import Tuner
 
 __all__ = [
-    "CLIReporter", "Checkpoint", "CheckpointConfig", "ExperimentAnalysis", "FailureConfig", "JupyterNotebookReporter", "PlacementGroupFactory", "Result",
-    "ResultGrid", "RunConfig", "SyncConfig", "Trainable", "TuneConfig", "TuneContext", "TuneError", "Tuner", "choice", "get_checkpoint", "get_context", "grid_search",
-    "lograndint", "loguniform", "qlograndint", "qloguniform", "qrandint", "qrandn", "quniform", "randint", "randn", "report", "run", "sample_from",
-    "schedulers", "search", "uniform", "with_parameters", "with_resources",
+    "CLIReporter",
+    "Checkpoint",
+    "CheckpointConfig",
+    "ExperimentAnalysis",
+    "FailureConfig",
+    "JupyterNotebookReporter",
+    "PlacementGroupFactory",
+    "Result",
+    "ResultGrid",
+    "RunConfig",
+    "SyncConfig",
+    "Trainable",
+    "TuneConfig",
+    "TuneContext",
+    "TuneError",
+    "Tuner",
+    "choice",
+    "get_checkpoint",
+    "get_context",
+    "grid_search",
+    "lograndint",
+    "loguniform",
+    "qlograndint",
+    "qloguniform",
+    "qrandint",
+    "qrandn",
+    "quniform",
+    "randint",
+    "randn",
+    "report",
+    "run",
+    "sample_from",
+    "schedulers",
+    "search",
+    "uniform",
+    "with_parameters",
+    "with_resources",
 ]

@@ -13,7 +13,9 @@ def generator(seed: Any = None) -> Any:
     """As in Ray, the default is NumPy's global generator, so numpy.random.seed() makes a sweep repeatable."""
     import numpy
 
-    return numpy.random if seed is None else seed if hasattr(seed, "uniform") else numpy.random.default_rng(seed)
+    return (
+        numpy.random if seed is None else seed if hasattr(seed, "uniform") else numpy.random.default_rng(seed)
+    )
 
 
 class Domain:
@@ -57,8 +59,12 @@ class Float(Domain):
     q: float | None = None
 
     def __post_init__(self) -> None:
-        if self.distribution != "normal" and not (self.lower <= self.upper and (self.lower > 0 or self.distribution == "uniform")):
-            raise ValueError(f"lower must be <= upper, and > 0 on a logarithmic scale, got {self.lower} and {self.upper}")
+        if self.distribution != "normal" and not (
+            self.lower <= self.upper and (self.lower > 0 or self.distribution == "uniform")
+        ):
+            raise ValueError(
+                f"lower must be <= upper, and > 0 on a logarithmic scale, got {self.lower} and {self.upper}"
+            )
         if self.q is not None and not self.q > 0:
             raise ValueError(f"q must be > 0, got {self.q}")
 
@@ -70,7 +76,13 @@ class Float(Domain):
 
     def settings(self) -> dict[str, Any]:
         """Returns the parameter of a sweep file."""
-        keys = dict(zip(("mu", "sigma") if self.distribution == "normal" else ("min", "max"), self.bounds(), strict=True))
+        keys = dict(
+            zip(
+                ("mu", "sigma") if self.distribution == "normal" else ("min", "max"),
+                self.bounds(),
+                strict=True,
+            )
+        )
         return {"distribution": self.distribution, **keys, **({"q": float(self.q)} if self.q else {})}
 
     def draw(self, config: Any, random: Any) -> Any:
@@ -78,7 +90,11 @@ class Float(Domain):
         if self.distribution == "normal":
             value = random.normal(lower, upper)
         else:
-            value = random.uniform(lower, upper) if self.distribution == "uniform" else math.exp(random.uniform(math.log(lower), math.log(upper)))
+            value = (
+                random.uniform(lower, upper)
+                if self.distribution == "uniform"
+                else math.exp(random.uniform(math.log(lower), math.log(upper)))
+            )
         return self.cast(round(value / self.q) * self.q if self.q else value)
 
 
@@ -92,7 +108,9 @@ class Integer(Float):
         q = int(self.q or 1)
         first, last = math.ceil(self.lower / q) * q, math.floor(self.upper / q) * q - (q == 1)
         if first > last:
-            raise ValueError(f"there is no integer from {self.lower} to {self.upper} that is a multiple of {q}, because upper is excluded unless q > 1")
+            raise ValueError(
+                f"there is no integer from {self.lower} to {self.upper} that is a multiple of {q}, because upper is excluded unless q > 1"
+            )
         return first, last
 
     def bounds(self) -> tuple[float, float]:

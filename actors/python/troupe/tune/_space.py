@@ -12,7 +12,9 @@ from typing import Any
 from ._domains import Categorical, Domain, Float, Function
 
 Keys = tuple[Any, ...]
-Coordinates = list[tuple[float, Any]]  # For each parameter, a position in [0, 1), and the value if it is a number.
+Coordinates = list[
+    tuple[float, Any]
+]  # For each parameter, a position in [0, 1), and the value if it is a number.
 _MAX_LABEL, _MAX_CONTAINER_LABEL = 100, 1000
 _MUTATION_SAMPLES = 256
 
@@ -35,7 +37,9 @@ def _replaced(container: Any, keys: Keys, value: Any) -> Any:
     if not keys:
         return value
     result = list(container) if isinstance(container, tuple) else copy.copy(container)
-    result[keys[0]] = _replaced(container.get(keys[0], {}) if isinstance(container, dict) else container[keys[0]], keys[1:], value)
+    result[keys[0]] = _replaced(
+        container.get(keys[0], {}) if isinstance(container, dict) else container[keys[0]], keys[1:], value
+    )
     return getattr(type(container), "_make", tuple)(result) if isinstance(container, tuple) else result
 
 
@@ -46,7 +50,11 @@ def _lookup(container: Any, keys: Keys) -> Any:
 def label_of(value: Any) -> Any:
     """Returns what stands for the value in JSON."""
     if type(value) in (list, tuple, dict) and len(ascii(value)) <= _MAX_CONTAINER_LABEL:
-        return {str(label_of(key)): label_of(item) for key, item in value.items()} if isinstance(value, dict) else [label_of(item) for item in value]
+        return (
+            {str(label_of(key)): label_of(item) for key, item in value.items()}
+            if isinstance(value, dict)
+            else [label_of(item) for item in value]
+        )
     if type(value).__module__ == "numpy" and getattr(value, "ndim", 1) == 0:
         value = value.item()
     is_number = type(value) in (bool, int, float) and abs(value) < 2**63
@@ -56,7 +64,9 @@ def label_of(value: Any) -> Any:
 
 
 def _identity(value: Any) -> tuple[type, Any]:
-    return type(value), repr(value) if type(value) in (bool, int, float, str) or type(value).__module__ == "numpy" and value.ndim == 0 else id(value)
+    return type(value), repr(value) if type(value) in (bool, int, float, str) or type(
+        value
+    ).__module__ == "numpy" and value.ndim == 0 else id(value)
 
 
 class _Undrawn(Exception):
@@ -86,14 +96,18 @@ def _drawn(config: dict[str, Any], random: Any) -> dict[str, Any]:
     while remaining := sorted(leaves(config), key=lambda leaf: isinstance(leaf[1], Function)):
         for keys, domain in remaining:
             if _is_grid(domain):
-                raise ValueError(f"grid_search() cannot be a value of another distribution, got one at {list(keys)}")
+                raise ValueError(
+                    f"grid_search() cannot be a value of another distribution, got one at {list(keys)}"
+                )
             try:
                 config = _replaced(config, keys, domain.draw(_Spec(config), random))
                 break
             except _Undrawn:
                 continue
         else:
-            raise ValueError(f"the functions of sample_from() at {[list(keys) for keys, _ in remaining]} depend on each other")
+            raise ValueError(
+                f"the functions of sample_from() at {[list(keys) for keys, _ in remaining]} depend on each other"
+            )
     return config
 
 
@@ -114,10 +128,17 @@ class Parameter:
     def labels(self) -> list[Any]:
         labels = [label_of(value) for value in self.values]
         is_ambiguous = len(set(map(repr, labels))) < len(labels)
-        return [f"{index}: {label}" if is_ambiguous and isinstance(label, str | list | dict) else label for index, label in enumerate(labels)]
+        return [
+            f"{index}: {label}" if is_ambiguous and isinstance(label, str | list | dict) else label
+            for index, label in enumerate(labels)
+        ]
 
     def value_at(self, position: float, number: float) -> Any:
-        return self.distribution.cast(number) if self.distribution else self.values[int(position * len(self.values))]
+        return (
+            self.distribution.cast(number)
+            if self.distribution
+            else self.values[int(position * len(self.values))]
+        )
 
     def fix(self, sequence: list[Any], further: Iterable[Any] = ()) -> None:
         """Gives the trials these values in turn. Population-based training may also choose the further ones."""
@@ -134,9 +155,18 @@ def _mutations(given: Mapping[str, Any], keys: Keys = ()) -> Iterator[tuple[Keys
         if isinstance(one, Mapping):
             yield from _mutations(one, (*keys, key))
         elif isinstance(one, Domain | list | tuple) or callable(one):
-            yield (*keys, key), one if isinstance(one, Domain) else Function(one) if callable(one) else Categorical(list(one))
+            yield (
+                (*keys, key),
+                one
+                if isinstance(one, Domain)
+                else Function(one)
+                if callable(one)
+                else Categorical(list(one)),
+            )
         else:
-            raise ValueError(f"hyperparam_mutations[{key!r}] must be a list, a distribution, a function or a dict, got {one!r}")
+            raise ValueError(
+                f"hyperparam_mutations[{key!r}] must be a list, a distribution, a function or a dict, got {one!r}"
+            )
 
 
 class Space:
@@ -162,11 +192,17 @@ class Space:
                 self.has_grid = True
             self.needs_drawing |= isinstance(leaf, Function) or any(leaves(parameter.values))
 
-    def draw(self, param_space: dict[str, Any], count: int, random: Any, mutations: Mapping[str, Any]) -> list[str]:
+    def draw(
+        self, param_space: dict[str, Any], count: int, random: Any, mutations: Mapping[str, Any]
+    ) -> list[str]:
         """Chooses the values of `count` trials now. Returns the names of the parameters with mutations."""
         candidates: dict[Keys, list[Any]] = {}
         for keys, domain in _mutations(mutations):
-            candidates[keys] = domain.categories if isinstance(domain, Categorical) else domain.sample(_Spec(self.constants), _MUTATION_SAMPLES, random)
+            candidates[keys] = (
+                domain.categories
+                if isinstance(domain, Categorical)
+                else domain.sample(_Spec(self.constants), _MUTATION_SAMPLES, random)
+            )
             try:
                 _lookup(param_space, keys)
             except KeyError:
@@ -180,7 +216,9 @@ class Space:
                 config = _replaced(config, grid.keys, grid.values[trial // grid.stride % len(grid.values)])
             configs.append(_drawn(config, random))
         for parameter in self.parameters:
-            parameter.fix([_lookup(config, parameter.keys) for config in configs], candidates.get(parameter.keys, ()))
+            parameter.fix(
+                [_lookup(config, parameter.keys) for config in configs], candidates.get(parameter.keys, ())
+            )
         self.is_drawn = True
         return [parameter.name for parameter in self.parameters if parameter.keys in candidates]
 
@@ -188,37 +226,69 @@ class Space:
         """Replaces the constants and the listed values of a restored sweep, which may have been references."""
         new = Space(param_space)
         pairs = list(zip(self.parameters, new.parameters, strict=False))
-        is_same = all(old.keys == one.keys and (self.is_drawn or (old.distribution, len(old.values)) == (one.distribution, len(one.values))) for old, one in pairs)
-        if not is_same or len(new.parameters) > len(pairs) or (len(self.parameters) > len(pairs) and not self.is_drawn):
-            raise ValueError(f"param_space must have the distributions with which the sweep began, those of {[old.name for old in self.parameters]}")
+        is_same = all(
+            old.keys == one.keys
+            and (self.is_drawn or (old.distribution, len(old.values)) == (one.distribution, len(one.values)))
+            for old, one in pairs
+        )
+        if (
+            not is_same
+            or len(new.parameters) > len(pairs)
+            or (len(self.parameters) > len(pairs) and not self.is_drawn)
+        ):
+            raise ValueError(
+                f"param_space must have the distributions with which the sweep began, those of {[old.name for old in self.parameters]}"
+            )
         self.constants = new.constants
         for old, one in () if self.is_drawn else pairs:
-            if any(type(value) in (bool, int, float, str) and value != other for value, other in zip(old.values, one.values, strict=True)):
-                raise ValueError(f"the parameter {old.name} must have the values with which the sweep began, {old.values}, got {one.values}")
+            if any(
+                type(value) in (bool, int, float, str) and value != other
+                for value, other in zip(old.values, one.values, strict=True)
+            ):
+                raise ValueError(
+                    f"the parameter {old.name} must have the values with which the sweep began, {old.values}, got {one.values}"
+                )
             old.values = one.values
 
     def settings(self) -> dict[str, Any]:
         named: dict[str, Keys] = {}
         for one in self.parameters:
             if (keys := named.setdefault(one.name, one.keys)) != one.keys:
-                raise ValueError(f"the parameters at {list(keys)} and {list(one.keys)} of param_space would both be named {one.name}; rename one of the keys")
-        return {one.name: one.distribution.settings() if one.distribution else {"values": one.labels()} for one in self.parameters}
+                raise ValueError(
+                    f"the parameters at {list(keys)} and {list(one.keys)} of param_space would both be named {one.name}; rename one of the keys"
+                )
+        return {
+            one.name: one.distribution.settings() if one.distribution else {"values": one.labels()}
+            for one in self.parameters
+        }
 
     def sequences(self) -> list[dict[str, Any]]:
-        return [{"parameter": one.name, "indexes": list(one.indexes), "stride": one.stride} for one in self.parameters if one.indexes]
+        return [
+            {"parameter": one.name, "indexes": list(one.indexes), "stride": one.stride}
+            for one in self.parameters
+            if one.indexes
+        ]
 
     def initial_trial(self, point: Mapping[str, Any]) -> dict[str, Any]:
         """Converts an item of points_to_evaluate."""
         trial = {}
         for one in self.parameters:
             try:
-                value = point[flat] if (flat := "/".join(map(str, one.keys))) in point else _lookup(point, one.keys)
+                value = (
+                    point[flat]
+                    if (flat := "/".join(map(str, one.keys))) in point
+                    else _lookup(point, one.keys)
+                )
             except LookupError:
                 continue
             if not one.distribution and value not in one.values:
-                raise ValueError(f"{one.name} in points_to_evaluate must be one of {one.values}, got {value!r}")
+                raise ValueError(
+                    f"{one.name} in points_to_evaluate must be one of {one.values}, got {value!r}"
+                )
             trial[one.name] = label_of(value) if one.distribution else one.labels()[one.values.index(value)]
-        if unknown := [key for key in point if key.partition("/")[0] not in self.constants and key not in self.constants]:
+        if unknown := [
+            key for key in point if key.partition("/")[0] not in self.constants and key not in self.constants
+        ]:
             raise ValueError(f"points_to_evaluate has the keys {unknown}, which param_space lacks")
         return trial
 

@@ -35,14 +35,18 @@ class Trainable:
 
     def step(self) -> dict[str, Any]:
         """Override it to run one iteration, and return a dict of metrics."""
-        raise NotImplementedError(f"{type(self).__name__} must define step(), which returns a dict of metrics")
+        raise NotImplementedError(
+            f"{type(self).__name__} must define step(), which returns a dict of metrics"
+        )
 
     def save_checkpoint(self, checkpoint_dir: str) -> Any:
         """Writes files to the directory, or returns a dict. load_checkpoint() gets the directory or that dict."""
 
     def load_checkpoint(self, checkpoint: Any) -> None:
         """Override it to restore what save_checkpoint() has saved."""
-        raise NotImplementedError(f"{type(self).__name__} has saved a checkpoint, so it must define load_checkpoint()")
+        raise NotImplementedError(
+            f"{type(self).__name__} has saved a checkpoint, so it must define load_checkpoint()"
+        )
 
     def cleanup(self) -> None:
         """Override it to release resources when the trial stops or pauses."""
@@ -80,13 +84,17 @@ def _run_steps(trainable: Trainable) -> None:
             trainable.load_checkpoint(pickle.loads(state.read_bytes()) if state.exists() else checkpoint.path)
         while True:
             metrics = trainable.step()
-            if metrics.get("should_checkpoint") or (config.checkpoint_frequency and (trainable.iteration + 1) % config.checkpoint_frequency == 0):
+            if metrics.get("should_checkpoint") or (
+                config.checkpoint_frequency and (trainable.iteration + 1) % config.checkpoint_frequency == 0
+            ):
                 with tempfile.TemporaryDirectory() as directory:
                     report(metrics, checkpoint=_saved(trainable, directory))
             else:
                 report(metrics)
     except TrialEnded:
-        if (config.checkpoint_at_end is not False or context.until) and not context.files.reports[-1][0][CHECKPOINT_KEY]:
+        if (config.checkpoint_at_end is not False or context.until) and not context.files.reports[-1][0][
+            CHECKPOINT_KEY
+        ]:
             with tempfile.TemporaryDirectory() as directory:
                 if checkpoint := _saved(trainable, directory):
                     context.add_final_checkpoint(checkpoint)
@@ -106,14 +114,21 @@ class PlacementGroupFactory:
 
     def __post_init__(self) -> None:
         if self.strategy != "PACK" or not self.bundles:
-            raise ValueError(f'PlacementGroupFactory needs a list of bundles and the strategy "PACK", got {self.bundles!r} and {self.strategy!r}')
+            raise ValueError(
+                f'PlacementGroupFactory needs a list of bundles and the strategy "PACK", got {self.bundles!r} and {self.strategy!r}'
+            )
         names = {own: of_ray for of_ray, own in RESOURCE_NAMES.items()}
-        self.bundles = [{names.get(name, name): float(amount) for name, amount in bundle.items() if amount} for bundle in self.bundles]
+        self.bundles = [
+            {names.get(name, name): float(amount) for name, amount in bundle.items() if amount}
+            for bundle in self.bundles
+        ]
 
     @property
     def required_resources(self) -> dict[str, float]:
         """The sum of all bundles."""
-        return {name: sum(bundle.get(name, 0) for bundle in self.bundles) for one in self.bundles for name in one}
+        return {
+            name: sum(bundle.get(name, 0) for bundle in self.bundles) for one in self.bundles for name in one
+        }
 
 
 class Configured:
@@ -127,10 +142,18 @@ class Configured:
         if isinstance(trainable, Configured):
             vars(self).update(vars(trainable))
         elif not (issubclass(trainable, Trainable) if isinstance(trainable, type) else callable(trainable)):
-            raise TypeError(f"trainable must be a function of the config or a subclass of Trainable, got {trainable!r}")
+            raise TypeError(
+                f"trainable must be a function of the config or a subclass of Trainable, got {trainable!r}"
+            )
 
     def __call__(self, config: dict[str, Any]) -> Any:
-        returned = self.target(config, **{name: get(value) if isinstance(value, ObjectRef) else value for name, value in self.parameters.items()})
+        returned = self.target(
+            config,
+            **{
+                name: get(value) if isinstance(value, ObjectRef) else value
+                for name, value in self.parameters.items()
+            },
+        )
         return _run_steps(returned) if isinstance(self.target, type) else returned
 
 
@@ -144,9 +167,16 @@ def with_parameters(trainable: Any, **kwargs: Any) -> Configured:
 def with_resources(trainable: Any, resources: Mapping[str, Any] | PlacementGroupFactory) -> Configured:
     """Sets what each trial reserves, as in {"cpu": 2, "gpu": 0.5} (default: one CPU)."""
     if isinstance(resources, Mapping):
-        resources = PlacementGroupFactory([{name: amount for name, amount in resources.items() if name != "custom_resources"} | resources.get("custom_resources", {})])
+        resources = PlacementGroupFactory(
+            [
+                {name: amount for name, amount in resources.items() if name != "custom_resources"}
+                | resources.get("custom_resources", {})
+            ]
+        )
     if not isinstance(resources, PlacementGroupFactory):
-        raise ValueError(f"resources must be a dict or a PlacementGroupFactory, because all trials reserve the same, got {resources!r}")
+        raise ValueError(
+            f"resources must be a dict or a PlacementGroupFactory, because all trials reserve the same, got {resources!r}"
+        )
     configured = Configured(trainable)
     configured.resources = resources
     return configured

@@ -21,7 +21,9 @@ from ._plan import DEFAULT_METRIC, Experiment
 from ._space import Coordinates
 from ._trial_files import CHECKPOINT_KEY, TrialFiles
 
-Send = Callable[[int, list[tuple[str, float]]], bool]  # Takes a step and its numbers, and returns whether the trial continues.
+Send = Callable[
+    [int, list[tuple[str, float]]], bool
+]  # Takes a step and its numbers, and returns whether the trial continues.
 _MAX_NOTE_LINES = 12
 
 
@@ -39,7 +41,15 @@ def _plain(value: Any) -> Any:
 class TuneContext:
     """The running trial. Any of its threads may report."""
 
-    def __init__(self, experiment: Experiment, send: Send, number: int, coordinates: Coordinates, files: TrialFiles, until: int) -> None:
+    def __init__(
+        self,
+        experiment: Experiment,
+        send: Send,
+        number: int,
+        coordinates: Coordinates,
+        files: TrialFiles,
+        until: int,
+    ) -> None:
         self.experiment, self.files, self.until = experiment, files, until
         self._send, self._number, self._coordinates = send, number, coordinates
         self._lock = threading.RLock()
@@ -75,11 +85,18 @@ class TuneContext:
                 raise TrialEnded
             own, now, reports = _plain(metrics), time.monotonic(), self.files.reports
             elapsed, self._reported_at = now - self._reported_at, now
-            row = {"training_iteration": len(reports) + 1, "done": False} | own | {
-                "iterations_since_restore": len(reports) + 1 - self._earlier_reports, "timestamp": int(time.time()), "pid": os.getpid(),
-                "time_this_iter_s": elapsed, "time_total_s": elapsed + (reports[-1][0]["time_total_s"] if reports else 0),
-                CHECKPOINT_KEY: checkpoint and self.files.copy_checkpoint(checkpoint),
-            }
+            row = (
+                {"training_iteration": len(reports) + 1, "done": False}
+                | own
+                | {
+                    "iterations_since_restore": len(reports) + 1 - self._earlier_reports,
+                    "timestamp": int(time.time()),
+                    "pid": os.getpid(),
+                    "time_this_iter_s": elapsed,
+                    "time_total_s": elapsed + (reports[-1][0]["time_total_s"] if reports else 0),
+                    CHECKPOINT_KEY: checkpoint and self.files.copy_checkpoint(checkpoint),
+                }
+            )
             self.files.append(row, self._coordinates)
             if checkpoint:
                 self.files.remove_surplus_checkpoints(self.experiment.checkpoints)
@@ -89,11 +106,24 @@ class TuneContext:
         """Passes the named values and the objectives to the controller. Raises TrialEnded if the trial must not continue."""
         flat, experiment = flattened(row), self.experiment
         if experiment.time_attr not in flat:
-            raise ValueError(f"the scheduler's time_attr is {experiment.time_attr}, but the trial reported only {', '.join(names)}")
-        values = [(name, float(value)) for name, value in flat.items() if isinstance(value, numbers.Real) and (name in names or name in experiment.objectives)]
+            raise ValueError(
+                f"the scheduler's time_attr is {experiment.time_attr}, but the trial reported only {', '.join(names)}"
+            )
+        values = [
+            (name, float(value))
+            for name, value in flat.items()
+            if isinstance(value, numbers.Real) and (name in names or name in experiment.objectives)
+        ]
         stop = experiment.run_config.stop or {}
-        if not self._send(max(int(flat[experiment.time_attr]), 0), values) or row["done"] or (
-                stop(self.get_trial_id(), row) if callable(stop) else any(name in flat and flat[name] >= limit for name, limit in stop.items())):
+        if (
+            not self._send(max(int(flat[experiment.time_attr]), 0), values)
+            or row["done"]
+            or (
+                stop(self.get_trial_id(), row)
+                if callable(stop)
+                else any(name in flat and flat[name] >= limit for name, limit in stop.items())
+            )
+        ):
             self._has_ended = True
             raise TrialEnded
 
@@ -122,7 +152,9 @@ def report(metrics: Mapping[str, Any], *, checkpoint: Checkpoint | None = None) 
     """Reports the metrics of an iteration, and stores a copy of the checkpoint. It does not return if the trial is stopped or
     paused. Outside of a trial, it only warns, so that the function can also run by itself."""
     if not isinstance(metrics, Mapping) or not isinstance(checkpoint, Checkpoint | None):
-        raise TypeError(f"report() takes a dict of metrics and optionally a Checkpoint, got {metrics!r} and {checkpoint!r}")
+        raise TypeError(
+            f"report() takes a dict of metrics and optionally a Checkpoint, got {metrics!r} and {checkpoint!r}"
+        )
     if _running:
         _running[0].report(metrics, checkpoint)
     else:
@@ -141,12 +173,16 @@ def _call(function: Callable[[dict[str, Any]], Any], config: dict[str, Any]) -> 
         if isinstance(output := _plain(output), numbers.Real):
             report({DEFAULT_METRIC: output})
         elif output is not None and not isinstance(output, Mapping):
-            raise ValueError(f"a trial must return or yield a dict of metrics, a number or None, got {type(output).__name__}")
+            raise ValueError(
+                f"a trial must return or yield a dict of metrics, a number or None, got {type(output).__name__}"
+            )
         elif output:
             report(output)
 
 
-def _attempt(load: Callable[[], Any], send: Send, number: int, coordinates: Coordinates, files: TrialFiles, until: int) -> None:
+def _attempt(
+    load: Callable[[], Any], send: Send, number: int, coordinates: Coordinates, files: TrialFiles, until: int
+) -> None:
     function, experiment = load()
     assignment["resources"] = {name: amount for name, amount in experiment.resources.items() if name != "CPU"}
     context = TuneContext(experiment, send, number, coordinates, files, until)
@@ -164,7 +200,15 @@ def _attempt(load: Callable[[], Any], send: Send, number: int, coordinates: Coor
         _call(function, config)
 
 
-def run(load: Callable[[], Any], send: Send, observe: Observe, number: int, coordinates: Coordinates, directory: str, until: int) -> str:
+def run(
+    load: Callable[[], Any],
+    send: Send,
+    observe: Observe,
+    number: int,
+    coordinates: Coordinates,
+    directory: str,
+    until: int,
+) -> str:
     """Returns why the trial has failed, or an empty string."""
     files = TrialFiles(directory)
     files.rewind()
@@ -177,10 +221,18 @@ def run(load: Callable[[], Any], send: Send, observe: Observe, number: int, coor
             if error.code in (None, 0):
                 return ""
             error = RuntimeError(f"the trial called sys.exit({error.code!r})")
-        while (frames := error.__traceback__) and frames.tb_next and frames.tb_frame.f_globals.get("__package__") == __package__:
+        while (
+            (frames := error.__traceback__)
+            and frames.tb_next
+            and frames.tb_frame.f_globals.get("__package__") == __package__
+        ):
             error.__traceback__ = frames.tb_next
         files.save_error(error)
-        lines = "".join(traceback.format_exception(error)).encode(errors="backslashreplace").decode().splitlines()
-        return "\n".join(["the function raised an exception:", *(line[:1000] for line in lines[-_MAX_NOTE_LINES:])])
+        lines = (
+            "".join(traceback.format_exception(error)).encode(errors="backslashreplace").decode().splitlines()
+        )
+        return "\n".join(
+            ["the function raised an exception:", *(line[:1000] for line in lines[-_MAX_NOTE_LINES:])]
+        )
     finally:
         gc.collect()  # The trial's actors end with their handles.

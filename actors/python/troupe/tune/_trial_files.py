@@ -41,15 +41,23 @@ class TrialFiles:
         self._error_file = self.directory / "error.pickle"
         self.reports: list[tuple[Metrics, Coordinates]] = []
         data = io.BytesIO(self._reports_file.read_bytes() if self._reports_file.exists() else b"")
-        with contextlib.suppress(EOFError, pickle.UnpicklingError):  # A trial that was killed may have written half a report.
+        with contextlib.suppress(
+            EOFError, pickle.UnpicklingError
+        ):  # A trial that was killed may have written half a report.
             if (version := pickle.load(data)) != _VERSION:
-                raise ValueError(f"{self._reports_file} has version {version}, and this release reads version {_VERSION}")
+                raise ValueError(
+                    f"{self._reports_file} has version {version}, and this release reads version {_VERSION}"
+                )
             while True:
                 self.reports.append(pickle.load(data))
 
     def checkpoints(self) -> list[tuple[Checkpoint, Metrics]]:
         """Returns those that still exist, the oldest first."""
-        named = [(self.directory / metrics[CHECKPOINT_KEY], metrics) for metrics, _ in self.reports if metrics[CHECKPOINT_KEY]]
+        named = [
+            (self.directory / metrics[CHECKPOINT_KEY], metrics)
+            for metrics, _ in self.reports
+            if metrics[CHECKPOINT_KEY]
+        ]
         return [(Checkpoint(path), metrics) for path, metrics in named if path.exists()]
 
     def rewind(self) -> None:
@@ -78,7 +86,11 @@ class TrialFiles:
         own = [*names, self._reports_file.name, _CONFIG_FILE]
         if Path(checkpoint.path).resolve() != target.resolve():
             shutil.rmtree(target, ignore_errors=True)
-            shutil.copytree(checkpoint.path, target, ignore=lambda parent, _: own if os.path.samefile(parent, self.directory) else [])
+            shutil.copytree(
+                checkpoint.path,
+                target,
+                ignore=lambda parent, _: own if os.path.samefile(parent, self.directory) else [],
+            )
         return target.name
 
     def remove_surplus_checkpoints(self, config: CheckpointConfig) -> None:
@@ -87,7 +99,9 @@ class TrialFiles:
             shutil.rmtree(checkpoint.path)
 
     def save_config(self, config: dict[str, Any]) -> None:
-        (self.directory / _CONFIG_FILE).write_text(json.dumps(config, indent=2, skipkeys=True, default=label_of) + "\n")
+        (self.directory / _CONFIG_FILE).write_text(
+            json.dumps(config, indent=2, skipkeys=True, default=label_of) + "\n"
+        )
 
     def save_error(self, error: BaseException) -> None:
         self._error_file.write_bytes(pickle.dumps(_pack(error)))

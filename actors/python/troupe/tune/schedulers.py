@@ -11,7 +11,15 @@ from typing import Any
 
 from .._runs import refuse
 
-__all__ = ["ASHAScheduler", "AsyncHyperBandScheduler", "FIFOScheduler", "HyperBandScheduler", "MedianStoppingRule", "PopulationBasedTraining", "TrialScheduler"]
+__all__ = [
+    "ASHAScheduler",
+    "AsyncHyperBandScheduler",
+    "FIFOScheduler",
+    "HyperBandScheduler",
+    "MedianStoppingRule",
+    "PopulationBasedTraining",
+    "TrialScheduler",
+]
 __path__: list[str] = []  # troupe.ray adds Ray's submodules.
 
 
@@ -31,7 +39,9 @@ class TrialScheduler:
 
     def __init_subclass__(cls) -> None:
         if cls.__module__ != __name__:
-            raise TypeError(f"Troupe cannot run the scheduler {cls.__name__}, because its controller has only those of {__name__}")
+            raise TypeError(
+                f"Troupe cannot run the scheduler {cls.__name__}, because its controller has only those of {__name__}"
+            )
 
     def settings(self) -> dict[str, Any]:
         """Returns the keys under `troupe` of a sweep file."""
@@ -53,7 +63,14 @@ class AsyncHyperBandScheduler(TrialScheduler):
 
     def settings(self) -> dict[str, Any]:
         refuse(self, "brackets stop_last_trials")
-        return {"stopping": {"type": "asha", "min": math.ceil(self.grace_period), "max": math.ceil(self.max_t), "eta": _factor(self.reduction_factor)}}
+        return {
+            "stopping": {
+                "type": "asha",
+                "min": math.ceil(self.grace_period),
+                "max": math.ceil(self.max_t),
+                "eta": _factor(self.reduction_factor),
+            }
+        }
 
 
 @dataclasses.dataclass
@@ -66,7 +83,13 @@ class HyperBandScheduler(TrialScheduler):
 
     def settings(self) -> dict[str, Any]:
         refuse(self, "stop_last_trials")
-        return {"stopping": {"type": "hyperband", "max": math.ceil(self.max_t), "eta": _factor(self.reduction_factor)}}
+        return {
+            "stopping": {
+                "type": "hyperband",
+                "max": math.ceil(self.max_t),
+                "eta": _factor(self.reduction_factor),
+            }
+        }
 
 
 @dataclasses.dataclass
@@ -81,7 +104,13 @@ class MedianStoppingRule(TrialScheduler):
 
     def settings(self) -> dict[str, Any]:
         refuse(self, "min_time_slice hard_stop")
-        return {"stopping": {"type": "median", "min": math.ceil(self.grace_period) + 1, "min_trials": self.min_samples_required}}
+        return {
+            "stopping": {
+                "type": "median",
+                "min": math.ceil(self.grace_period) + 1,
+                "min_trials": self.min_samples_required,
+            }
+        }
 
 
 @dataclasses.dataclass
@@ -104,11 +133,22 @@ class PopulationBasedTraining(TrialScheduler):
     def settings(self) -> dict[str, Any]:
         refuse(self, "burn_in_period perturbation_factors custom_explore_fn")
         if not self.hyperparam_mutations:
-            raise ValueError("PopulationBasedTraining requires hyperparam_mutations, the parameters that it may change")
-        shares = {"quantile_fraction": self.quantile_fraction, "resample_probability": self.resample_probability}
+            raise ValueError(
+                "PopulationBasedTraining requires hyperparam_mutations, the parameters that it may change"
+            )
+        shares = {
+            "quantile_fraction": self.quantile_fraction,
+            "resample_probability": self.resample_probability,
+        }
         return {"pbt": {"perturbation_interval": math.ceil(self.perturbation_interval), **shares}}
 
 
 ASHAScheduler = AsyncHyperBandScheduler
 FIFOScheduler = TrialScheduler
-BY_NAME = {"fifo": FIFOScheduler, "asha": ASHAScheduler, "async_hyperband": ASHAScheduler, "hyperband": HyperBandScheduler, "median_stopping_rule": MedianStoppingRule}
+BY_NAME = {
+    "fifo": FIFOScheduler,
+    "asha": ASHAScheduler,
+    "async_hyperband": ASHAScheduler,
+    "hyperband": HyperBandScheduler,
+    "median_stopping_rule": MedianStoppingRule,
+}

@@ -55,17 +55,23 @@ def accepts(function: Any, count: int) -> bool:
 
 def import_application(path: str) -> Any:
     sys.path.insert(0, os.getcwd())
-    if importlib.util.find_spec("troupe") and (os.environ.get("TROUPE_RAY") == "1" or not importlib.util.find_spec("ray")):
+    if importlib.util.find_spec("troupe") and (
+        os.environ.get("TROUPE_RAY") == "1" or not importlib.util.find_spec("ray")
+    ):
         os.environ["TROUPE_RAY"] = "1"
         importlib.import_module("troupe._ray_import").answer_ray()
     module, _, attribute = path.partition(":")
     try:
         imported = importlib.import_module(module)
     except ModuleNotFoundError as error:
-        sys.exit(f"{sys.executable} cannot import {module} ({error}); install what is missing, list it in a requirements.txt"
-                 " in the application's directory, or set `python` in a deployment file")
+        sys.exit(
+            f"{sys.executable} cannot import {module} ({error}); install what is missing, list it in a requirements.txt"
+            " in the application's directory, or set `python` in a deployment file"
+        )
     found = functools.reduce(getattr, attribute.split("."), imported)
-    if inspect.isfunction(found) and not inspect.iscoroutinefunction(found):  # Ray Serve passes arguments to a builder.
+    if inspect.isfunction(found) and not inspect.iscoroutinefunction(
+        found
+    ):  # Ray Serve passes arguments to a builder.
         return found() if accepts(found, 0) else found({}) if accepts(found, 1) else found
     return found
 
@@ -76,14 +82,20 @@ def service_of(path: str) -> Any:
         name = os.environ.get("TROUPE_MODEL_MEMBER")
         return application.troupe_replica(name) if name else Description(application.troupe_members())
     if type(application).__module__.startswith("ray."):
-        sys.exit(f"{path} was built with Ray itself; set `env: {{TROUPE_RAY: 1}}` in a deployment file, so that Troupe answers `import ray`")
+        sys.exit(
+            f"{path} was built with Ray itself; set `env: {{TROUPE_RAY: 1}}` in a deployment file, so that Troupe answers `import ray`"
+        )
     if not accepts(application, 3):
-        sys.exit(f"{path} must be an ASGI application, or the result of bind() of a deployment, got {type(application).__name__}")
+        sys.exit(
+            f"{path} must be an ASGI application, or the result of bind() of a deployment, got {type(application).__name__}"
+        )
     return AsgiService(application)
 
 
 def serve(place: str) -> None:
-    loop = (importlib.import_module("uvloop") if importlib.util.find_spec("uvloop") else asyncio).new_event_loop()
+    loop = (
+        importlib.import_module("uvloop") if importlib.util.find_spec("uvloop") else asyncio
+    ).new_event_loop()
     asyncio.set_event_loop(loop)
     service = service_of(os.environ["TROUPE_MODEL_FILE"])
     member = Member(loop, place)

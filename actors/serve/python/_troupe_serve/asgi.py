@@ -59,19 +59,27 @@ class Proxies:
     """The clients whose X-Forwarded-Proto and X-Forwarded-For count, with the setting and the rules of uvicorn."""
 
     def __init__(self) -> None:
-        allowed = [item.strip() for item in os.environ.get("FORWARDED_ALLOW_IPS", "127.0.0.1,::1").split(",") if item.strip()]
+        allowed = [
+            item.strip()
+            for item in os.environ.get("FORWARDED_ALLOW_IPS", "127.0.0.1,::1").split(",")
+            if item.strip()
+        ]
         self.trusts_all = "*" in allowed
         try:
             self.networks = [ipaddress.ip_network(item) for item in allowed if item != "*"]
         except ValueError as error:
-            raise ValueError(f"FORWARDED_ALLOW_IPS must be * or a list of addresses and networks: {error}") from None
+            raise ValueError(
+                f"FORWARDED_ALLOW_IPS must be * or a list of addresses and networks: {error}"
+            ) from None
 
     def trusts(self, host: str) -> bool:
         try:
             address = ipaddress.ip_address(host)
         except ValueError:
             return self.trusts_all
-        return self.trusts_all or any((getattr(address, "ipv4_mapped", None) or address) in network for network in self.networks)
+        return self.trusts_all or any(
+            (getattr(address, "ipv4_mapped", None) or address) in network for network in self.networks
+        )
 
     def apply(self, scope: Message) -> None:
         if not self.trusts(scope["client"][0] if scope["client"] else ""):
@@ -151,12 +159,20 @@ class Server:
         if exchange.head == b"":
             call.fail(500, "the application has not completed its response")
         else:
-            call.end(http_head(500, [(b"content-type", b"text/plain; charset=utf-8")]), b"Internal Server Error")
+            call.end(
+                http_head(500, [(b"content-type", b"text/plain; charset=utf-8")]), b"Internal Server Error"
+            )
 
     def warning(self) -> str:
         """Names the routes of a Starlette application that no request can reach."""
         routes = getattr(self.application, "routes", ())
-        problems = [f"WebSockets are not supported, so {route.path} is not served" for route in routes if "WebSocket" in type(route).__name__]
+        problems = [
+            f"WebSockets are not supported, so {route.path} is not served"
+            for route in routes
+            if "WebSocket" in type(route).__name__
+        ]
         if not self.root and any(getattr(route, "path", "") == "/metrics" for route in routes):
-            problems.append("the gateway answers /metrics itself, so that route of the application needs a route_prefix")
+            problems.append(
+                "the gateway answers /metrics itself, so that route of the application needs a route_prefix"
+            )
         return "; ".join(problems)

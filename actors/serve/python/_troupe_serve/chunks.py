@@ -38,14 +38,20 @@ class ChunkEncoder:
     """Converts the chunks of one generation."""
 
     def __init__(self) -> None:
-        self.decoder = codecs.getincrementaldecoder("utf-8")()  # A token may end in the middle of a character.
+        self.decoder = codecs.getincrementaldecoder(
+            "utf-8"
+        )()  # A token may end in the middle of a character.
 
     def piece(self, chunk: Any) -> Message:
         with converting_result():
             if isinstance(chunk, Mapping):
                 return {"piece": json.loads(results.to_json(chunk))}
             if isinstance(chunk, (str, bytes, numbers.Number)):
-                return {"piece": {"text_output": self.decoder.decode(chunk) if isinstance(chunk, bytes) else str(chunk)}}
+                return {
+                    "piece": {
+                        "text_output": self.decoder.decode(chunk) if isinstance(chunk, bytes) else str(chunk)
+                    }
+                }
         raise TypeError(f"generate() must yield str, bytes or dict, got {type(chunk).__name__}")
 
     def check_complete(self) -> None:

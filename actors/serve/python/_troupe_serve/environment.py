@@ -26,7 +26,11 @@ def require(module: str, package: str = "") -> Any:
 
 def prepare(requirements: pathlib.Path) -> pathlib.Path:
     """Returns the environment's directory. Replicas that start at the same time wait for one installation."""
-    cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "troupe" / "environments"
+    cache = (
+        pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
+        / "troupe"
+        / "environments"
+    )
     extras = ["numpy"] * (importlib.util.find_spec("numpy") is None)
     try:
         return pathlib.Path(troupe_requirements.prepare(requirements, cache, "", extras))

@@ -12,7 +12,11 @@ def report(error: BaseException) -> dict[str, Any]:
     message = str(error).partition("\nStack trace:")[0]  # XGBoost appends that of its C++ code.
     # No value in a request causes these exceptions. That is not true of their subclass UnboundLocalError.
     is_bug = type(error) in (NameError, ImportError, ModuleNotFoundError, SyntaxError)
-    return {"error": f"{type(error).__name__}: {message}", "is_input": isinstance(error, ValueError), "is_bug": is_bug}
+    return {
+        "error": f"{type(error).__name__}: {message}",
+        "is_input": isinstance(error, ValueError),
+        "is_bug": is_bug,
+    }
 
 
 class Refusal(Exception):  # noqa: N818

@@ -133,7 +133,9 @@ class Link(asyncio.Protocol):
         """Starts listening. The loop must not be running yet."""
         self.loop = loop
         self.connected: asyncio.Future[None] = loop.create_future()
-        self.stopped: asyncio.Future[None] | None = None  # If the process sets it, the gateway lets it shut down.
+        self.stopped: asyncio.Future[None] | None = (
+            None  # If the process sets it, the gateway lets it shut down.
+        )
         self.transport: Any = None
         self.handlers: dict[bytes, Handler] = {}
         self.incoming: dict[int, Incoming] = {}
@@ -147,7 +149,14 @@ class Link(asyncio.Protocol):
         """Tells the gateway that the model is loaded. The description may limit the `concurrency`."""
         self.handlers = {name.encode(): handler for name, handler in handlers.items()}
         await self.connected
-        self.write(READY, 0, b"", json.dumps({**description, "operations": list(handlers), "stops": self.stopped is not None}).encode())
+        self.write(
+            READY,
+            0,
+            b"",
+            json.dumps(
+                {**description, "operations": list(handlers), "stops": self.stopped is not None}
+            ).encode(),
+        )
 
     def stop(self) -> None:
         if self.stopped is not None and not self.stopped.done():
@@ -219,7 +228,9 @@ class Link(asyncio.Protocol):
     async def run(self, call: Incoming) -> None:
         CURRENT.set(call)
         try:
-            while self.transport.get_write_buffer_size():  # Until STARTED has left, the gateway might repeat the call.
+            while (
+                self.transport.get_write_buffer_size()
+            ):  # Until STARTED has left, the gateway might repeat the call.
                 await asyncio.sleep(0.001)
             await self.handlers[call.operation](call)
             call.end()

@@ -22,7 +22,9 @@ _END = object()
 
 
 class LinkedModel:
-    def __init__(self, replica: Any, operations: dict[str, bool], loop: asyncio.AbstractEventLoop, place: str) -> None:
+    def __init__(
+        self, replica: Any, operations: dict[str, bool], loop: asyncio.AbstractEventLoop, place: str
+    ) -> None:
         """`replica` is that of runner.py. `operations` tells for each whether its function is async."""
         self.replica, self.loop, self.is_async = replica, loop, operations
         self.jobs: collections.deque[tuple[Callable[[], Any], asyncio.Future[Any]]] = collections.deque()
@@ -30,7 +32,9 @@ class LinkedModel:
         self.link = Link(loop, place)
         handlers: dict[str, Handler] = {"infer": self.predict, "generate": self.generate, "http": self.handle}
         description = {**replica.describe(), **({} if any(operations.values()) else {"concurrency": 1})}
-        self.serving = loop.create_task(self.link.serve({name: handlers[name] for name in operations}, description))
+        self.serving = loop.create_task(
+            self.link.serve({name: handlers[name] for name in operations}, description)
+        )
 
     def wake(self) -> None:
         if not self.woken.done():
@@ -56,7 +60,11 @@ class LinkedModel:
                 try:
                     future.set_result(function())
                 except Exception as error:  # noqa: BLE001  The call that waits for it reports it.
-                    future.set_exception(RuntimeError("the function raised StopIteration") if isinstance(error, StopIteration) else error)
+                    future.set_exception(
+                        RuntimeError("the function raised StopIteration")
+                        if isinstance(error, StopIteration)
+                        else error
+                    )
 
     async def outside_loop(self, function: Callable[[], Any]) -> Any:
         future = self.loop.create_future()
@@ -89,14 +97,22 @@ class LinkedModel:
                 await self.outside_loop(iterator.close)
 
     async def predict(self, call: Incoming) -> None:
-        outputs = self.replica.to_outputs(await self.invoke(call, lambda: self.replica.call_predict(tensors.unpack(call.body))))
+        outputs = self.replica.to_outputs(
+            await self.invoke(call, lambda: self.replica.call_predict(tensors.unpack(call.body)))
+        )
         with chunks.converting_result():
             call.end(b"", tensors.pack(outputs))
 
     async def generate(self, call: Incoming) -> None:
         encoder = chunks.ChunkEncoder()
-        result = await self.invoke(call, lambda: self.replica.code.generate(self.replica.model, json.loads(call.body)))
-        await self.stream(call, chunks.as_iterable(result), lambda chunk: call.send(b"", chunks.encode(encoder.piece(chunk)["piece"])[:-1]))
+        result = await self.invoke(
+            call, lambda: self.replica.code.generate(self.replica.model, json.loads(call.body))
+        )
+        await self.stream(
+            call,
+            chunks.as_iterable(result),
+            lambda chunk: call.send(b"", chunks.encode(encoder.piece(chunk)["piece"])[:-1]),
+        )
         encoder.check_complete()
 
     async def handle(self, call: Incoming) -> None:

@@ -21,7 +21,9 @@ class Member:
         self.control.connect(place + "/socket")
         self.send({"inputs": {}, "outputs": {}, "linked": True, **begun})
         loop.add_reader(self.control, self.read_control)
-        loop.run_until_complete(asyncio.wait([self.link.connected, self.stopped], return_when=asyncio.FIRST_COMPLETED))
+        loop.run_until_complete(
+            asyncio.wait([self.link.connected, self.stopped], return_when=asyncio.FIRST_COMPLETED)
+        )
 
     def send(self, message: dict[str, Any]) -> None:
         self.control.sendall(json.dumps(message).encode() + b"\n")
@@ -36,6 +38,10 @@ class Member:
 
 
 def describe_failure(error: BaseException) -> str:
-    text = str(error) if isinstance(error, (SystemExit, Refusal)) else "".join(traceback.format_exception(type(error), error, error.__traceback__))
+    text = (
+        str(error)
+        if isinstance(error, (SystemExit, Refusal))
+        else "".join(traceback.format_exception(type(error), error, error.__traceback__))
+    )
     print(text)
     return f"the model failed to load:\n{text}"

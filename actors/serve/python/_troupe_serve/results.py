@@ -43,7 +43,9 @@ def members_of(value: Any) -> dict[str, Any] | None:
     if isinstance(value, Mapping) or (hasattr(value, "columns") and hasattr(value, "items")):
         pairs = [(key.decode() if isinstance(key, bytes) else str(key), item) for key, item in value.items()]
         if len(dict(pairs)) < len(pairs):
-            raise TypeError(f"the result has several parts with the same name: {', '.join(name for name, _ in pairs)}")
+            raise TypeError(
+                f"the result has several parts with the same name: {', '.join(name for name, _ in pairs)}"
+            )
         return dict(pairs)
     if isinstance(value, tuple) and hasattr(value, "_fields"):
         return dict(zip(value._fields, value))
@@ -90,7 +92,12 @@ def json_elements(value: Any) -> Array:
 
 
 def from_sequence(value: Any) -> Array:
-    value = [cast("", to_array(item), "FP32" if "bfloat" in str(item.dtype) else "") if hasattr(item, "detach") else item for item in value]
+    value = [
+        cast("", to_array(item), "FP32" if "bfloat" in str(item.dtype) else "")
+        if hasattr(item, "detach")
+        else item
+        for item in value
+    ]
     try:
         with warnings.catch_warnings():
             warnings.simplefilter("error")  # NumPy before 1.24 only warns about rows of different lengths.
@@ -117,7 +124,11 @@ def to_array(value: Any) -> Array:
         return json_elements(value)
     if isinstance(value, np.ma.MaskedArray) and value.mask.any():
         masked: Array = value
-        return masked.filled(np.nan) if masked.dtype.kind == "f" else from_objects(np.array(masked.tolist(), object))
+        return (
+            masked.filled(np.nan)
+            if masked.dtype.kind == "f"
+            else from_objects(np.array(masked.tolist(), object))
+        )
     array = np.asarray(value.toarray() if hasattr(value, "toarray") else value)  # SciPy's sparse matrices
     if array.dtype.name == "bfloat16":  # ml_dtypes
         return BFloat16(array.view("int16"))
@@ -129,7 +140,11 @@ def to_array(value: Any) -> Array:
 def cast(name: str, array: Array, datatype: str) -> Array:
     """Converts numbers to the declared datatype, if they are of its kind: Python's floats are all FP64."""
     if isinstance(array, BFloat16):
-        return array if datatype not in DTYPES else cast(name, (array.bits.astype("int32") << 16).view("float32"), datatype)
+        return (
+            array
+            if datatype not in DTYPES
+            else cast(name, (array.bits.astype("int32") << 16).view("float32"), datatype)
+        )
     if datatype == "BF16" and array.dtype.kind == "f":
         bits = array.astype("float32").view("uint32")
         rounded = np.where(np.isnan(array), 0x7FC00000, bits + np.uint32(0x7FFF) + ((bits >> 16) & 1))
@@ -148,7 +163,9 @@ def cast(name: str, array: Array, datatype: str) -> Array:
     return array
 
 
-def leaves(name: str, value: Any, declared: Mapping[str, Any], split_sequences: bool) -> Iterator[tuple[str, Any]]:
+def leaves(
+    name: str, value: Any, declared: Mapping[str, Any], split_sequences: bool
+) -> Iterator[tuple[str, Any]]:
     """Nested parts get dotted names, such as `boxes.scores` and `output_1.0`."""
     members = None if name in declared else members_of(value)
     if members is None and split_sequences and isinstance(value, (list, tuple)):
@@ -163,7 +180,9 @@ def leaves(name: str, value: Any, declared: Mapping[str, Any], split_sequences: 
 def flatten(result: Any, declared: Mapping[str, Any], *, split_sequences: bool = False) -> dict[str, Any]:
     """Names the parts of a result. With `split_sequences`, each element of a list or tuple is a part of its own."""
     members = members_of(result)
-    if members is None or (declared and not isinstance(result, Mapping) and not set(declared) <= set(members)):
+    if members is None or (
+        declared and not isinstance(result, Mapping) and not set(declared) <= set(members)
+    ):
         is_several = isinstance(result, tuple) or (split_sequences and isinstance(result, list))
         names = list(declared)
         parts = result if is_several else (result,)

@@ -69,12 +69,17 @@ def takes_parameters(code: Any) -> bool:
 
 
 def is_async(function: Any) -> bool:
-    return any(inspect.isasyncgenfunction(one) or inspect.iscoroutinefunction(one) for one in (function, inspect.unwrap(function)))
+    return any(
+        inspect.isasyncgenfunction(one) or inspect.iscoroutinefunction(one)
+        for one in (function, inspect.unwrap(function))
+    )
 
 
 def check_functions(code: Any) -> None:
     """Exits unless the model has a function that can be called."""
-    problem = "model.py must define predict(model, inputs), generate(model, request) or handle(model, request)"
+    problem = (
+        "model.py must define predict(model, inputs), generate(model, request) or handle(model, request)"
+    )
     if hasattr(code, "TritonPythonModel"):
         problem += "; a Triton model needs its config.pbtxt beside the numbered directory that has model.py"
     for name in ("predict", "generate", "handle"):
@@ -98,13 +103,23 @@ class Replica:
         self.messages = self.link.makefile("rwb")
         self.memory = SharedMemory(place + "/memory")
         directory = pathlib.Path.cwd()
-        self.code = formats.load(os.environ["TROUPE_MODEL_FORMAT"], directory / os.environ["TROUPE_MODEL_FILE"])
+        self.code = formats.load(
+            os.environ["TROUPE_MODEL_FORMAT"], directory / os.environ["TROUPE_MODEL_FILE"]
+        )
         check_functions(self.code)
         self.model = awaited(self.code.load(directory)) if hasattr(self.code, "load") else None
         self.is_informational = isinstance(self.code, formats.LibraryModel)
         operations = {"infer": "predict", "generate": "generate", "http": "handle"}
-        functions = {operation: getattr(self.code, name) for operation, name in operations.items() if hasattr(self.code, name)}
-        linked = {operation: is_async(function) for operation, function in functions.items() if operation == "http" or is_async(function)}
+        functions = {
+            operation: getattr(self.code, name)
+            for operation, name in operations.items()
+            if hasattr(self.code, name)
+        }
+        linked = {
+            operation: is_async(function)
+            for operation, function in functions.items()
+            if operation == "http" or is_async(function)
+        }
         self.linked: Any = None
         if linked and not self.is_informational:
             from .linked_model import LinkedModel  # It imports asyncio.
@@ -130,15 +145,25 @@ class Replica:
             message = report(result)
             return [(".error", np.array(["400" if message["is_input"] else "500", message["error"]], object))]
         with converting_result():
-            return list(results.to_outputs(result, {} if self.is_informational else getattr(self.code, "OUTPUTS", {})).items())
+            return list(
+                results.to_outputs(
+                    result, {} if self.is_informational else getattr(self.code, "OUTPUTS", {})
+                ).items()
+            )
 
     def predict(self, request: Message) -> Outputs:
         tensors = request["inputs"]
         if ends := [index for index, tensor in enumerate(tensors) if tensor["name"] == SEPARATOR]:
             batch = [self.read_request(tensors[begin + 1 : end]) for begin, end in zip([-1, *ends], ends)]
             separator = (SEPARATOR, np.empty(0, object))
-            return [output for result in self.code.predict_batch(batch) for output in (*self.to_outputs(result), separator)]
-        return self.to_outputs(awaited(self.call_predict({tensor["name"]: self.memory.read(tensor) for tensor in tensors})))
+            return [
+                output
+                for result in self.code.predict_batch(batch)
+                for output in (*self.to_outputs(result), separator)
+            ]
+        return self.to_outputs(
+            awaited(self.call_predict({tensor["name"]: self.memory.read(tensor) for tensor in tensors}))
+        )
 
     def call_predict(self, inputs: dict[str, Array]) -> Any:
         options = {"parameters": json.loads(inputs.pop(".parameters")[0])} if ".parameters" in inputs else {}
@@ -154,7 +179,13 @@ class Replica:
         if not method:
             result = self.describe()
         elif hasattr(self.code, "handle"):
-            result = self.code.handle(self.model, {**plain.to_request(method, path, query, body, fields), "type": content_type.decode(errors="replace")})
+            result = self.code.handle(
+                self.model,
+                {
+                    **plain.to_request(method, path, query, body, fields),
+                    "type": content_type.decode(errors="replace"),
+                },
+            )
         with converting_result():
             *parts, headers = plain.to_response(result)
         return [(".plain", np.array([*parts, *headers], object))]
@@ -190,7 +221,14 @@ class Replica:
     def run(self) -> None:
         ports = {"inputs": getattr(self.code, "INPUTS", {}), "outputs": getattr(self.code, "OUTPUTS", {})}
         generation = {"generates": hasattr(self.code, "generate"), "linked": self.linked is not None}
-        self.send({**ports, **generation, "parameters": takes_parameters(self.code), "informational": self.is_informational})
+        self.send(
+            {
+                **ports,
+                **generation,
+                "parameters": takes_parameters(self.code),
+                "informational": self.is_informational,
+            }
+        )
         while line := self.next_request():
             try:
                 response = self.answer(json.loads(line))
@@ -202,7 +240,10 @@ class Replica:
 
 
 def serve(place: str) -> None:
-    if os.environ["TROUPE_MODEL_FORMAT"] == "triton" and formats.triton.member_plan()[0]["backend"] in ("python", ""):
+    if os.environ["TROUPE_MODEL_FORMAT"] == "triton" and formats.triton.member_plan()[0]["backend"] in (
+        "python",
+        "",
+    ):
         from .formats.triton import linked  # It imports asyncio.
 
         linked.serve(place)

@@ -60,7 +60,11 @@ def to_data(name: str, output: Array) -> tuple[str, list[int], Any]:
         return datatype, list(array.shape), b"".join(struct.pack("<I", len(text)) + text for text in texts)
     if array.dtype.name not in DATATYPES:
         raise TypeError(f"output {name} has the unsupported dtype {array.dtype}")
-    return datatype, list(array.shape), np.ascontiguousarray(array, array.dtype.name).reshape(-1).view("uint8").data
+    return (
+        datatype,
+        list(array.shape),
+        np.ascontiguousarray(array, array.dtype.name).reshape(-1).view("uint8").data,
+    )
 
 
 def pack(arrays: Iterable[tuple[str, Array]]) -> bytes:
@@ -108,6 +112,8 @@ class SharedMemory:
             datatype, shape, data = to_data(name, output)
             self.reserve(offset + len(data))
             self.map[offset : offset + len(data)] = data
-            tensors.append({"name": name, "datatype": datatype, "shape": shape, "at": offset, "size": len(data)})
+            tensors.append(
+                {"name": name, "datatype": datatype, "shape": shape, "at": offset, "size": len(data)}
+            )
             offset += -(-len(data) // ALIGNMENT) * ALIGNMENT
         return tensors

@@ -63,7 +63,9 @@ class _ArgparseTranslation:
         is_exact = action.type is type(value) and isinstance(value, (bool, list, dict))
         if is_exact or (value is None and action.type in (None, str, int, float, bool, list, dict)):
             return self._assign(action, value)
-        return [f"{option}={text}"] if action.nargs in (None, "?") else None  # argparse takes -1e-05 for an option.
+        return (
+            [f"{option}={text}"] if action.nargs in (None, "?") else None
+        )  # argparse takes -1e-05 for an option.
 
     def _assign(self, action: Any, value: Any) -> list[str]:
         self.values[action] = value
@@ -81,7 +83,9 @@ class _ArgparseTranslation:
 
 
 def _parse_with_argparse(original: Any, parser: Any, args: Any = None, namespace: Any = None) -> Any:
-    is_launcher = any(action.nargs == "..." for action in parser._actions)  # It passes the arguments on to the script.
+    is_launcher = any(
+        action.nargs == "..." for action in parser._actions
+    )  # It passes the arguments on to the script.
     if is_launcher or type(parser).__module__.startswith(("jsonargparse", "tyro")):
         return original(parser, args, namespace)
     translation = _ArgparseTranslation(parser)
@@ -109,13 +113,17 @@ def _as_yaml(option: str, text: str, value: Any) -> list[str]:
 
 def _parse_with_jsonargparse(original: Any, parser: Any, args: Any = None, *more: Any, **options: Any) -> Any:
     def translate(option: str, text: str, value: Any) -> list[str] | None:
-        return None if isinstance(value, str) else _as_yaml(option, text, value)  # It has the type of each option.
+        return (
+            None if isinstance(value, str) else _as_yaml(option, text, value)
+        )  # It has the type of each option.
 
     return original(parser, _translated(sys.argv[1:] if args is None else args, translate), *more, **options)
 
 
 def _merge_dotlist(original: Any, config: Any, dotlist: Any) -> Any:
-    return original(config, _translated(dotlist, _as_yaml, ("",)) if isinstance(dotlist, (list, tuple)) else dotlist)
+    return original(
+        config, _translated(dotlist, _as_yaml, ("",)) if isinstance(dotlist, (list, tuple)) else dotlist
+    )
 
 
 def _escape_quote(found: re.Match[str]) -> str:
@@ -126,7 +134,10 @@ def _hydra_text(value: Any) -> str:
     if isinstance(value, list):
         return f"[{','.join(map(_hydra_text, value))}]"
     if isinstance(value, dict):
-        pairs = (re.sub(r"([\\()\[\]{}:=, ])", r"\\\1", key) + ":" + _hydra_text(item) for key, item in value.items())
+        pairs = (
+            re.sub(r"([\\()\[\]{}:=, ])", r"\\\1", key) + ":" + _hydra_text(item)
+            for key, item in value.items()
+        )
         return "{" + ",".join(pairs) + "}"
     if isinstance(value, str):  # Backslashes are escaped only before a quote.
         return "'" + re.sub(r"(\\*)('|\Z)", _escape_quote, value) + "'"
@@ -164,7 +175,9 @@ def _parse_with_absl(original: Any, flags: Any, argv: Any, *more: Any, **options
         flag.using_default_value = False
         return []
 
-    return original(flags, argv if isinstance(argv, (str, bytes)) else _translated(argv, translate), *more, **options)
+    return original(
+        flags, argv if isinstance(argv, (str, bytes)) else _translated(argv, translate), *more, **options
+    )
 
 
 def adapt_argparse(module: Any) -> None:

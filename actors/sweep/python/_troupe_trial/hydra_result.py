@@ -20,7 +20,9 @@ def _report(value: Any) -> None:
     if values:
         reports.send(values, _SOURCE)
     if NAME in values and trial.METRIC not in ("", *values):
-        results.append({trial.METRIC: values[NAME], "_source": f"{_SOURCE}, which is the metric {NAME}", "_returned": ""})
+        results.append(
+            {trial.METRIC: values[NAME], "_source": f"{_SOURCE}, which is the metric {NAME}", "_returned": ""}
+        )
 
 
 def _run_job(original: Any, *args: Any, **kwargs: Any) -> Any:

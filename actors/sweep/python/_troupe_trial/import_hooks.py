@@ -92,7 +92,9 @@ class _Finder:
 
     def find_distributions(self, context: "Any" = None) -> "Iterator[Any]":
         """Lightning and Accelerate look for the package's metadata before they import it."""
-        if getattr(context, "name", None) == "wandb" and self._needs_stand_in(self._find_installed("wandb", None, None)):
+        if getattr(context, "name", None) == "wandb" and self._needs_stand_in(
+            self._find_installed("wandb", None, None)
+        ):
             yield _load("stand_in.modules").distribution()
 
     def invalidate_caches(self) -> None:

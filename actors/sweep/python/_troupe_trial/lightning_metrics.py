@@ -19,14 +19,21 @@ _reporting_trainers: weakref.WeakSet[Any] = weakref.WeakSet()
 def _reports_by_itself(trainer: Any) -> bool:
     if getattr(sys.modules.get("wandb"), "run", None) is not None:
         return True
-    return any(kind.__name__ in _OBSERVED_LOGGERS for logger in trainer.loggers for kind in type(logger).__mro__)
+    return any(
+        kind.__name__ in _OBSERVED_LOGGERS for logger in trainer.loggers for kind in type(logger).__mro__
+    )
 
 
 def _log_metrics(original: Any, connector: Any, *args: Any, **kwargs: Any) -> Any:
     with results.notice_on_error("cannot report the values of Lightning's self.log()"):
         trainer = connector.trainer
         metrics = argument(args, kwargs, 0, "metrics")
-        if metrics and trainer.is_global_zero and not trainer.sanity_checking and not _reports_by_itself(trainer):
+        if (
+            metrics
+            and trainer.is_global_zero
+            and not trainer.sanity_checking
+            and not _reports_by_itself(trainer)
+        ):
             if trial.METRIC in metrics:
                 _reporting_trainers.add(trainer)
             if trainer in _reporting_trainers:

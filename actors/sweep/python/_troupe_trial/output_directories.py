@@ -24,7 +24,9 @@ def _separate_hydra_directory(config: Any) -> None:
 def _run_job(original: Any, *args: Any, **kwargs: Any) -> Any:
     with results.notice_on_error("cannot give the trial a Hydra directory of its own"):
         if kwargs.get("job_dir_key") == "hydra.run.dir":
-            importlib.import_module("hydra.core.hydra_config").HydraConfig.instance().set_config(kwargs["config"])
+            importlib.import_module("hydra.core.hydra_config").HydraConfig.instance().set_config(
+                kwargs["config"]
+            )
             _separate_hydra_directory(kwargs["config"])
     return original(*args, **kwargs)
 
@@ -37,7 +39,10 @@ def _next_version(original: Any, logger: Any) -> int:
     """Loggers that start together find the same number. Creating the directory decides who gets it."""
     version = int(original(logger))
     with results.notice_on_error("cannot give the trial a Lightning version of its own"):
-        is_fabric = not any(kind.__module__.startswith(("lightning.pytorch.", "pytorch_lightning.")) for kind in type(logger).__mro__)
+        is_fabric = not any(
+            kind.__module__.startswith(("lightning.pytorch.", "pytorch_lightning."))
+            for kind in type(logger).__mro__
+        )
         root = os.path.join(logger.root_dir, logger.name) if is_fabric else logger.root_dir
         if trial.rank() == 0 and "://" not in root:
             while not _create(os.path.join(root, f"version_{version}")):

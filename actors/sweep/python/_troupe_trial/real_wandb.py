@@ -54,9 +54,13 @@ def _init(original: Any, *args: Any, **kwargs: Any) -> Any:
         # This includes disabled runs, which neither lock the sweep's values nor merge nested defaults.
         call.arguments["mode"] = "offline"
         call.arguments["dir"] = trial.private_directory()
-        if project := call.arguments.pop("project", None):  # In a sweep, W&B takes the project from the environment.
+        if project := call.arguments.pop(
+            "project", None
+        ):  # In a sweep, W&B takes the project from the environment.
             os.environ.setdefault("WANDB_PROJECT", project)
-    run: Any = wandb_reports.start(functools.partial(original, *call.args, **call.kwargs), call.arguments.get("id"))
+    run: Any = wandb_reports.start(
+        functools.partial(original, *call.args, **call.kwargs), call.arguments.get("id")
+    )
     with results.notice_on_error("cannot connect a disabled W&B run to the sweep"):
         if run.disabled:
             _observe_disabled_run(run, call.arguments.get("config"))

@@ -36,7 +36,9 @@ def rank() -> int:
     for name in ("RANK", "LOCAL_RANK"):
         if os.environ.get(name, "").isdigit():
             return int(os.environ[name])
-    distributed: Any = sys.modules.get("torch.distributed")  # torch.multiprocessing.spawn sets neither variable.
+    distributed: Any = sys.modules.get(
+        "torch.distributed"
+    )  # torch.multiprocessing.spawn sets neither variable.
     if hasattr(distributed, "is_initialized") and distributed.is_initialized():
         return int(distributed.get_rank())
     return 0

@@ -26,7 +26,10 @@ _other_runs: set[str] = set()
 def _caller() -> str:
     """Returns the file and line of the innermost call from outside W&B and this package."""
     frame: FrameType | None = sys._getframe()
-    while frame is not None and frame.f_globals.get("__name__", "").partition(".")[0] in ("wandb", __package__):
+    while frame is not None and frame.f_globals.get("__name__", "").partition(".")[0] in (
+        "wandb",
+        __package__,
+    ):
         frame = frame.f_back
     if frame is None:
         return "an unknown line"
@@ -62,7 +65,9 @@ def start(create: Callable[[], _Run], wanted_id: Any) -> _Run:
     is_of_sweep = _SWEEP_VARIABLE in os.environ or wanted_id in _sweep_runs
     _last_values.clear()
     _metric_values.clear()
-    results.append({"_logger": "wandb"} if is_of_sweep and trial.rank() == 0 else {"_logger": "wandb", "_run": "other"})
+    results.append(
+        {"_logger": "wandb"} if is_of_sweep and trial.rank() == 0 else {"_logger": "wandb", "_run": "other"}
+    )
     run = create()
     run_id = getattr(run, "id", "")
     (_sweep_runs if is_of_sweep or run_id in _sweep_runs else _other_runs).add(run_id)
@@ -73,7 +78,9 @@ def logged(data: Mapping[Any, Any], step: Any = None, run: Any = None) -> None:
     """`run` defaults to the current one."""
     with results.notice_on_error("cannot report the values of wandb.log()"):
         phases = [value for value in data.values() if isinstance(value, str) and value.lower() in _PHASES]
-        _report(reports.numbers(data), "wandb.log()" + "".join(f" for {phase}" for phase in phases), step, run)
+        _report(
+            reports.numbers(data), "wandb.log()" + "".join(f" for {phase}" for phase in phases), step, run
+        )
         _check_config()
 
 
@@ -95,7 +102,9 @@ def finished(exit_code: Any) -> None:
 
 def metric_defined(name: Any, summary: Any) -> None:
     if name == trial.METRIC and summary in ("mean", "last"):
-        results.notice(f'ignoring define_metric("{name}", summary="{summary}"); troupe.rank_by selects the best or the last value')
+        results.notice(
+            f'ignoring define_metric("{name}", summary="{summary}"); troupe.rank_by selects the best or the last value'
+        )
 
 
 def sweep(*_args: Any, **_kwargs: Any) -> str:
@@ -103,10 +112,14 @@ def sweep(*_args: Any, **_kwargs: Any) -> str:
     return trial.SWEEP_ID
 
 
-def agent(sweep_id: Any = None, function: Callable[[], Any] | None = None, *_args: Any, **_kwargs: Any) -> None:
+def agent(
+    sweep_id: Any = None, function: Callable[[], Any] | None = None, *_args: Any, **_kwargs: Any
+) -> None:
     """Replaces `wandb.agent()`: a trial is one call of the function."""
     if function is None:
-        results.notice("wandb.agent() without a function has no effect in a trial; sweep the training program itself")
+        results.notice(
+            "wandb.agent() without a function has no effect in a trial; sweep the training program itself"
+        )
         return
     function()
     sys.modules["wandb"].finish()

@@ -35,7 +35,10 @@ for epoch in range(first_epoch, EPOCHS + 1):
         torch.nn.functional.mse_loss(model(batch), targets).backward()
         optimizer.step()
     if rank == 0:
-        torch.save({"model": network.state_dict(), "optimizer": optimizer.state_dict(), "epoch": epoch}, f"epoch-{epoch}.tmp")
+        torch.save(
+            {"model": network.state_dict(), "optimizer": optimizer.state_dict(), "epoch": epoch},
+            f"epoch-{epoch}.tmp",
+        )
         os.replace(f"epoch-{epoch}.tmp", "checkpoint.pt")
         print(f"saved epoch {epoch}", flush=True)
 
@@ -44,5 +47,7 @@ if rank == 0:
     with open("result.json", "w", encoding="utf-8") as file:
         json.dump({"world_size": dist.get_world_size(), "weights": weights}, file)
 dist.barrier()
-del model  # Its reducer would keep the threads of the process group running while Python exits, which can abort.
+del (
+    model
+)  # Its reducer would keep the threads of the process group running while Python exits, which can abort.
 dist.destroy_process_group()

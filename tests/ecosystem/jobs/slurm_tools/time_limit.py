@@ -8,7 +8,9 @@ SIGNAL_SECONDS = 300
 
 
 def set_minutes(minutes):
-    subprocess.run(["scontrol", "update", f"JobId={os.environ['SLURM_JOB_ID']}", f"TimeLimit={minutes}"], check=True)
+    subprocess.run(
+        ["scontrol", "update", f"JobId={os.environ['SLURM_JOB_ID']}", f"TimeLimit={minutes}"], check=True
+    )
 
 
 def approach():

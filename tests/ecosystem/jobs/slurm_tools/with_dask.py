@@ -7,7 +7,17 @@ from dask.distributed import Client
 from dask_jobqueue import SLURMCluster
 
 options = {"host": "127.0.0.1", "dashboard_address": None}
-with SLURMCluster(cores=1, memory="900MB", queue="main", walltime="00:10:00", log_directory="logs", scheduler_options=options) as cluster, Client(cluster) as client:
+with (
+    SLURMCluster(
+        cores=1,
+        memory="900MB",
+        queue="main",
+        walltime="00:10:00",
+        log_directory="logs",
+        scheduler_options=options,
+    ) as cluster,
+    Client(cluster) as client,
+):
     cluster.scale(jobs=2)
     client.wait_for_workers(2, timeout=300)
     jobs = client.run(os.getenv, "SLURM_JOB_ID").values()

@@ -40,8 +40,22 @@ class Model(lightning.LightningModule):
 
 lightning.seed_everything(1)
 model = Model()
-trainer = lightning.Trainer(accelerator="cpu", devices=1, num_nodes=2, strategy="ddp", max_epochs=5, logger=False, enable_checkpointing=False, enable_progress_bar=False)
+trainer = lightning.Trainer(
+    accelerator="cpu",
+    devices=1,
+    num_nodes=2,
+    strategy="ddp",
+    max_epochs=5,
+    logger=False,
+    enable_checkpointing=False,
+    enable_progress_bar=False,
+)
 trainer.fit(model, torch.utils.data.DataLoader(torch.arange(8.0).reshape(8, 1) / 8, batch_size=2))
 if trainer.is_global_zero:
-    result = {"restarts": RESTARTS, "ranks": trainer.world_size, "steps": [model.first_step, trainer.global_step], "weight": model.layer.weight.item()}
+    result = {
+        "restarts": RESTARTS,
+        "ranks": trainer.world_size,
+        "steps": [model.first_step, trainer.global_step],
+        "weight": model.layer.weight.item(),
+    }
     Path("result.json").write_text(json.dumps(result))

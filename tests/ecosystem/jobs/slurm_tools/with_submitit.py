@@ -33,7 +33,13 @@ def describe_task():
 
 def executor(**parameters):
     created = submitit.AutoExecutor(folder="logs/%j")
-    created.update_parameters(timeout_min=time_limit.MINUTES, slurm_signal_delay_s=time_limit.SIGNAL_SECONDS, slurm_partition="main", mem_gb=0.5, **parameters)
+    created.update_parameters(
+        timeout_min=time_limit.MINUTES,
+        slurm_signal_delay_s=time_limit.SIGNAL_SECONDS,
+        slurm_partition="main",
+        mem_gb=0.5,
+        **parameters,
+    )
     return created
 
 
@@ -50,8 +56,16 @@ gpu = executor(gpus_per_node=2).submit(os.getenv, "CUDA_VISIBLE_DEVICES")
 failed = executor().submit(int, "text")
 cancelled = executor().submit(time.sleep, 600)
 cancelled.cancel()
-print(json.dumps({
-    "cluster": executor().cluster, "resumed": resumed.result(), "array": [job.result() for job in array], "tasks": tasks.results(),
-    "gpu": gpu.result(), "error": "invalid literal" in str(failed.exception()),
-    "states": [final_state(job) for job in (resumed, array[1], failed, cancelled)],
-}))
+print(
+    json.dumps(
+        {
+            "cluster": executor().cluster,
+            "resumed": resumed.result(),
+            "array": [job.result() for job in array],
+            "tasks": tasks.results(),
+            "gpu": gpu.result(),
+            "error": "invalid literal" in str(failed.exception()),
+            "states": [final_state(job) for job in (resumed, array[1], failed, cancelled)],
+        }
+    )
+)

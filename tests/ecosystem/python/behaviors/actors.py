@@ -15,7 +15,9 @@ class Actors(Behaviors):
     def test_each_actor_has_its_own_process_and_state(self):
         first, second = self.actor(Counter, 10), self.actor(Counter, 20)
         self.assertEqual(get([first.add.remote(), second.add.remote()]), [11, 21])
-        self.assertEqual(len({os.getpid(), *get([first.run.remote(os.getpid), second.run.remote(os.getpid)])}), 3)
+        self.assertEqual(
+            len({os.getpid(), *get([first.run.remote(os.getpid), second.run.remote(os.getpid)])}), 3
+        )
 
     def test_handle_is_usable_before_the_constructor_ends(self):
         class Slow(Counter):
@@ -49,7 +51,9 @@ class Actors(Behaviors):
 
     def test_handle_has_only_methods(self):
         counter = self.actor()
-        self.assertEqual([hasattr(counter, name) for name in ("add", "value", "subtract")], [True, False, False])
+        self.assertEqual(
+            [hasattr(counter, name) for name in ("add", "value", "subtract")], [True, False, False]
+        )
 
     def test_inherited_static_class_and_special_methods_are_callable(self):
         class Derived(Counter):
@@ -65,10 +69,16 @@ class Actors(Behaviors):
                 return self.double(self.add())
 
         actor = self.actor(Derived)
-        self.assertEqual(get([actor.add.remote(), actor.double.remote(2), actor.triple.remote(2), actor.__call__.remote()]), [1, 4, 6, 4])
+        self.assertEqual(
+            get(
+                [actor.add.remote(), actor.double.remote(2), actor.triple.remote(2), actor.__call__.remote()]
+            ),
+            [1, 4, 6, 4],
+        )
 
     def test_actor_class_cannot_be_a_base_class(self):
         with self.assertRaises(TypeError):
+
             class Derived(api.remote(Counter)):
                 pass
 
@@ -122,7 +132,9 @@ class Actors(Behaviors):
         self.assertEqual(get(child.add.remote()), 8)
 
     def test_thread_of_a_plain_method(self):
-        self.assertEqual(get(self.actor().run.remote(lambda: threading.current_thread() is threading.main_thread())), True)
+        self.assertEqual(
+            get(self.actor().run.remote(lambda: threading.current_thread() is threading.main_thread())), True
+        )
 
     def test_name_finds_the_actor_in_any_process(self):
         self.actor(name="shared")

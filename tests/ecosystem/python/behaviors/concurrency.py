@@ -123,7 +123,9 @@ class Concurrency(Behaviors):
     def test_asyncio_waits_for_the_futures_of_references(self):
         async def main():
             refs = [self.task(identity, 1), self.task(self.gate().hold)]
-            done, pending = await asyncio.wait([asyncio.wrap_future(ref.future()) for ref in refs], return_when=asyncio.FIRST_COMPLETED)
+            done, pending = await asyncio.wait(
+                [asyncio.wrap_future(ref.future()) for ref in refs], return_when=asyncio.FIRST_COMPLETED
+            )
             return [await one for one in done], len(pending)
 
         self.assertEqual(asyncio.run(main()), ([1], 1))
@@ -139,4 +141,6 @@ class Concurrency(Behaviors):
     def test_threads_of_the_driver_submit_and_get(self):
         function = api.remote(identity)
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
-            self.assertEqual(list(pool.map(lambda value: get(function.remote(api.put(value))), range(40))), list(range(40)))
+            self.assertEqual(
+                list(pool.map(lambda value: get(function.remote(api.put(value))), range(40))), list(range(40))
+            )

@@ -21,7 +21,10 @@ class Errors(Behaviors):
         def deep_inside():
             raise ValueError("out of " + "range")
 
-        self.assertRegex(str(self.assert_fails(self.task(deep_inside), ValueError)), r"(?s)errors\.py.*in deep_inside.*ValueError: out of range")
+        self.assertRegex(
+            str(self.assert_fails(self.task(deep_inside), ValueError)),
+            r"(?s)errors\.py.*in deep_inside.*ValueError: out of range",
+        )
 
     def test_custom_exception_keeps_its_attributes(self):
         class QuotaError(Exception):
@@ -36,10 +39,14 @@ class Errors(Behaviors):
             def __init_subclass__(cls):
                 raise TypeError("this class is final")
 
-        self.assertIsInstance(self.assert_fails(self.task(lambda: throw(FinalError())), TaskError).cause, FinalError)
+        self.assertIsInstance(
+            self.assert_fails(self.task(lambda: throw(FinalError())), TaskError).cause, FinalError
+        )
 
     def test_exception_that_cannot_be_pickled_keeps_its_message(self):
-        error = self.assert_fails(self.task(lambda: throw(ValueError("locked " + "out", threading.Lock()))), TaskError)
+        error = self.assert_fails(
+            self.task(lambda: throw(ValueError("locked " + "out", threading.Lock()))), TaskError
+        )
         self.assertIn("locked out", str(error))
 
     def test_each_get_raises_again(self):

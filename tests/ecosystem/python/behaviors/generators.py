@@ -95,7 +95,9 @@ class Generators(Behaviors):
     def test_wait_reports_a_generator_whose_next_item_is_ready(self):
         gate = self.gate()
         generator, ref = api.remote(interrupted).remote(gate), api.put(1)
-        self.assertEqual(api.wait([generator, ref], num_returns=2, timeout=TIMEOUT_SECONDS), ([generator, ref], []))
+        self.assertEqual(
+            api.wait([generator, ref], num_returns=2, timeout=TIMEOUT_SECONDS), ([generator, ref], [])
+        )
         next(generator)
         self.assertTrue(is_pending(generator))
         gate.open()

@@ -6,7 +6,18 @@ import os
 from support.processes import is_running
 
 from ..differences import differs
-from ..framework import HAS_RAY_NAMES, ON_RAY, ActorError, Behaviors, Counter, api, exit_actor, get, is_pending, wait_until
+from ..framework import (
+    HAS_RAY_NAMES,
+    ON_RAY,
+    ActorError,
+    Behaviors,
+    Counter,
+    api,
+    exit_actor,
+    get,
+    is_pending,
+    wait_until,
+)
 
 
 def wait_for_exit(pid):
@@ -65,7 +76,12 @@ class Lifetimes(Behaviors):
         self.assertEqual(get(self.task(lambda handles: get(handles[0].add.remote()), ref)), 2)
 
     def test_named_actor_without_handles(self):
-        pid = get(api.remote(Counter).options(name="dropped", num_cpus=None if HAS_RAY_NAMES else 1).remote().run.remote(os.getpid))
+        pid = get(
+            api.remote(Counter)
+            .options(name="dropped", num_cpus=None if HAS_RAY_NAMES else 1)
+            .remote()
+            .run.remote(os.getpid)
+        )
         wait_for_exit(pid)
 
     def test_actor_dies_with_its_owner_despite_restarts(self):

@@ -146,7 +146,14 @@ class Objects(Behaviors):
 
     def test_arrays_keep_their_type_and_shape(self):
         grid = np.arange(LARGE).reshape(512, -1)
-        for array in (grid.T, grid[::2, ::3], np.zeros((0, 3), np.float16), np.array(["a", "bc"]), np.array([{}, None]), np.ones(2, "i4,f8")):
+        for array in (
+            grid.T,
+            grid[::2, ::3],
+            np.zeros((0, 3), np.float16),
+            np.array(["a", "bc"]),
+            np.array([{}, None]),
+            np.ones(2, "i4,f8"),
+        ):
             np.testing.assert_array_equal(get(self.task(identity, array)), array, strict=True)
 
     def test_shared_and_cyclic_parts_keep_their_identity(self):

@@ -1,12 +1,27 @@
 """Placement groups."""
 
 from ..differences import differs
-from ..framework import BRIEFLY, ON_RAY, TIMEOUT_SECONDS, ActorError, api, get, identity, is_pending, strategies, util
+from ..framework import (
+    BRIEFLY,
+    ON_RAY,
+    TIMEOUT_SECONDS,
+    ActorError,
+    api,
+    get,
+    identity,
+    is_pending,
+    strategies,
+    util,
+)
 from .resources import TOTALS, IdleCluster, visible_gpus
 
 
 def inside(group, bundle=-1):
-    return {"scheduling_strategy": strategies.PlacementGroupSchedulingStrategy(placement_group=group, placement_group_bundle_index=bundle)}
+    return {
+        "scheduling_strategy": strategies.PlacementGroupSchedulingStrategy(
+            placement_group=group, placement_group_bundle_index=bundle
+        )
+    }
 
 
 class Placement(IdleCluster):
@@ -66,7 +81,14 @@ class Placement(IdleCluster):
 
     def test_group_is_passed_to_a_function(self):
         inner = api.remote(identity)
-        self.assertEqual(get(self.task(lambda group: get(inner.options(**inside(group)).remote(1)), self.reserve({"CPU": 1}))), 1)
+        self.assertEqual(
+            get(
+                self.task(
+                    lambda group: get(inner.options(**inside(group)).remote(1)), self.reserve({"CPU": 1})
+                )
+            ),
+            1,
+        )
 
     def test_invalid_groups_are_refused(self):
         self.assertRaises(ValueError, util.placement_group, [])

@@ -3,7 +3,18 @@
 import os
 
 from ..differences import differs
-from ..framework import HAS_RAY_NAMES, ON_RAY, Behaviors, api, free, get, identity, is_pending, strategies, wait_until
+from ..framework import (
+    HAS_RAY_NAMES,
+    ON_RAY,
+    Behaviors,
+    api,
+    free,
+    get,
+    identity,
+    is_pending,
+    strategies,
+    wait_until,
+)
 
 TOTALS = {"CPU": 4, "GPU": 2, "licenses": 2}
 
@@ -18,7 +29,10 @@ class IdleCluster(Behaviors):
         self.wait_for_free(**TOTALS)
 
     def wait_for_free(self, **amounts):
-        wait_until(lambda: all(free(name) == amount for name, amount in amounts.items()), lambda: f"{amounts} to be free, got {api.available_resources()}")
+        wait_until(
+            lambda: all(free(name) == amount for name, amount in amounts.items()),
+            lambda: f"{amounts} to be free, got {api.available_resources()}",
+        )
 
     def assert_parallelism(self, limit, **options):
         gate = self.gate()
@@ -84,7 +98,9 @@ class Resources(IdleCluster):
 
     def test_gpu_actors_see_different_devices(self):
         actors = [self.actor(num_gpus=1) for _ in range(2)]
-        self.assertEqual(sorted(get([actor.run.remote(visible_gpus) for actor in actors])), [([0], "0"), ([1], "1")])
+        self.assertEqual(
+            sorted(get([actor.run.remote(visible_gpus) for actor in actors])), [([0], "0"), ([1], "1")]
+        )
 
     def test_function_sees_the_gpus_that_it_requests(self):
         indexes, variable = get(self.task(visible_gpus, num_gpus=2))
@@ -114,11 +130,33 @@ class Resources(IdleCluster):
 
     def test_function_runs_on_a_chosen_node(self):
         (node,) = api.nodes()
-        self.assertEqual(get(self.task(identity, 1, scheduling_strategy=strategies.NodeAffinitySchedulingStrategy(node["NodeID"], soft=False))), 1)
+        self.assertEqual(
+            get(
+                self.task(
+                    identity,
+                    1,
+                    scheduling_strategy=strategies.NodeAffinitySchedulingStrategy(node["NodeID"], soft=False),
+                )
+            ),
+            1,
+        )
 
     def test_soft_affinity_to_a_missing_node(self):
-        self.assertEqual(get(self.task(identity, 1, scheduling_strategy=strategies.NodeAffinitySchedulingStrategy("ab" * 28, soft=True))), 1)
+        self.assertEqual(
+            get(
+                self.task(
+                    identity,
+                    1,
+                    scheduling_strategy=strategies.NodeAffinitySchedulingStrategy("ab" * 28, soft=True),
+                )
+            ),
+            1,
+        )
 
     def test_actor_with_other_resources_has_one_cpu_by_default(self):
-        assigned = get(self.actor(resources={"licenses": 1}).run.remote(lambda: api.get_runtime_context().get_assigned_resources()))
+        assigned = get(
+            self.actor(resources={"licenses": 1}).run.remote(
+                lambda: api.get_runtime_context().get_assigned_resources()
+            )
+        )
         self.assertEqual(assigned, {"licenses": 1, "CPU": 1} if HAS_RAY_NAMES else {"licenses": 1})

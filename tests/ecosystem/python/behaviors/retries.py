@@ -39,7 +39,9 @@ class Retries(Behaviors):
         self.assertEqual(attempts.count(), 4)
 
     def test_zero_max_retries_disable_retries(self):
-        self.assert_fails(self.task(crash, self.events(), 1, max_retries=0), api.exceptions.WorkerCrashedError)
+        self.assert_fails(
+            self.task(crash, self.events(), 1, max_retries=0), api.exceptions.WorkerCrashedError
+        )
 
     def test_sys_exit_in_a_function_counts_as_a_crash(self):
         attempts = self.events()
@@ -49,14 +51,22 @@ class Retries(Behaviors):
         self.assert_fails(self.task(fail, self.events(), KeyError), KeyError)
 
     def test_retry_exceptions_retries_up_to_the_limit(self):
-        self.assertEqual(get(self.task(fail, self.events(), KeyError, OSError, retry_exceptions=True, max_retries=2)), 3)
-        self.assert_fails(self.task(fail, self.events(), KeyError, OSError, retry_exceptions=True, max_retries=1), OSError)
+        self.assertEqual(
+            get(self.task(fail, self.events(), KeyError, OSError, retry_exceptions=True, max_retries=2)), 3
+        )
+        self.assert_fails(
+            self.task(fail, self.events(), KeyError, OSError, retry_exceptions=True, max_retries=1), OSError
+        )
 
     def test_minus_one_retries_without_a_limit(self):
-        self.assertEqual(get(self.task(fail, self.events(), *[KeyError] * 6, retry_exceptions=True, max_retries=-1)), 7)
+        self.assertEqual(
+            get(self.task(fail, self.events(), *[KeyError] * 6, retry_exceptions=True, max_retries=-1)), 7
+        )
 
     def test_list_retries_only_its_classes(self):
-        self.assert_fails(self.task(fail, self.events(), KeyError, OSError, retry_exceptions=[LookupError]), OSError)
+        self.assert_fails(
+            self.task(fail, self.events(), KeyError, OSError, retry_exceptions=[LookupError]), OSError
+        )
 
     def test_actor_is_not_restarted_by_default(self):
         counter = self.actor()
@@ -86,12 +96,16 @@ class Retries(Behaviors):
     def test_method_retries_exceptions_on_request(self):
         counter = self.actor(max_task_retries=2)
         self.assert_fails(counter.run.remote(fail, self.events(), KeyError), KeyError)
-        self.assertEqual(get(counter.run.options(retry_exceptions=True).remote(fail, self.events(), KeyError, OSError)), 3)
+        self.assertEqual(
+            get(counter.run.options(retry_exceptions=True).remote(fail, self.events(), KeyError, OSError)), 3
+        )
 
     @differs("list of exception classes")
     def test_method_retries_only_the_listed_classes(self):
         if not ON_RAY:
-            self.assertRaisesRegex(ValueError, "retry_exceptions", self.actor().run.options, retry_exceptions=[KeyError])
+            self.assertRaisesRegex(
+                ValueError, "retry_exceptions", self.actor().run.options, retry_exceptions=[KeyError]
+            )
             return
         method = self.actor().run.options(max_task_retries=3, retry_exceptions=[KeyError])
         self.assert_fails(method.remote(fail, self.events(), KeyError, OSError), OSError)

@@ -33,7 +33,10 @@ class Runtime(Behaviors):
         self.assertIsInstance(get(self.actor().run.remote(actor_id)), str)
 
     def test_actor_knows_its_name(self):
-        self.assertEqual(get(self.actor(name="known").run.remote(lambda: api.get_runtime_context().get_actor_name())), "known")
+        self.assertEqual(
+            get(self.actor(name="known").run.remote(lambda: api.get_runtime_context().get_actor_name())),
+            "known",
+        )
 
     def test_current_actor_is_a_handle_of_the_actor(self):
         def current():
@@ -44,7 +47,9 @@ class Runtime(Behaviors):
         self.assertRaises(RuntimeError, current)
 
     def test_function_knows_its_node_id(self):
-        self.assertEqual(get(self.task(lambda: api.get_runtime_context().get_node_id())), api.nodes()[0]["NodeID"])
+        self.assertEqual(
+            get(self.task(lambda: api.get_runtime_context().get_node_id())), api.nodes()[0]["NodeID"]
+        )
 
     def test_runtime_env_sets_variables(self):
         options = {"runtime_env": {"env_vars": {"COLOR": "red"}}}

@@ -39,7 +39,9 @@ class Tasks(Behaviors):
             return first, second, others, flag, named
 
         self.assertEqual(get(bind.remote(1)), (1, 2, (), False, {}))
-        self.assertEqual(get(bind.remote(1, 3, 4, flag=True, color="red")), (1, 3, (4,), True, {"color": "red"}))
+        self.assertEqual(
+            get(bind.remote(1, 3, 4, flag=True, color="red")), (1, 3, (4,), True, {"color": "red"})
+        )
 
     @differs("wrong argument counts")
     def test_missing_argument_is_a_type_error(self):
@@ -74,7 +76,11 @@ class Tasks(Behaviors):
 
     def test_reference_in_a_container_stays_a_reference(self):
         ref = api.put("inner")
-        received = get(self.task(lambda box: (isinstance(box["key"][0], api.ObjectRef), get(box["key"][0])), {"key": [ref]}))
+        received = get(
+            self.task(
+                lambda box: (isinstance(box["key"][0], api.ObjectRef), get(box["key"][0])), {"key": [ref]}
+            )
+        )
         self.assertEqual(received, (True, "inner"))
 
     def test_call_with_a_pending_reference_in_a_list(self):
@@ -99,6 +105,7 @@ class Tasks(Behaviors):
 
     def test_redefined_function_runs_its_new_code(self):
         for version in range(3):
+
             @api.remote
             def current(result=version):
                 return result

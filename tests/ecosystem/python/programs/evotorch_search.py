@@ -7,7 +7,9 @@ from evotorch.algorithms import SNES
 
 
 def search(**options):
-    problem = Problem("min", lambda x: ((x - 1) ** 2).sum(), solution_length=8, initial_bounds=(-1, 1), **options)
+    problem = Problem(
+        "min", lambda x: ((x - 1) ** 2).sum(), solution_length=8, initial_bounds=(-1, 1), **options
+    )
     problem.evaluate(problem.generate_batch(4))  # It starts the actors, whose seeds it draws.
     torch.manual_seed(2)
     searcher = SNES(problem, stdev_init=1, popsize=20)

@@ -19,13 +19,18 @@ def step(weights, partition):
 @client.train()
 def train(message, context):
     weights = step(message.content["arrays"].to_numpy_ndarrays()[0], context.node_config["partition-id"])
-    return Message(RecordDict({"arrays": ArrayRecord([weights]), "metrics": MetricRecord({"num-examples": 32})}), reply_to=message)
+    return Message(
+        RecordDict({"arrays": ArrayRecord([weights]), "metrics": MetricRecord({"num-examples": 32})}),
+        reply_to=message,
+    )
 
 
 @server.main()
 def main(grid, context):
     strategy = FedAvg(fraction_evaluate=0, min_train_nodes=CLIENTS, min_available_nodes=CLIENTS)
-    results.extend(strategy.start(grid, ArrayRecord([numpy.zeros(4)]), num_rounds=ROUNDS).arrays.to_numpy_ndarrays())
+    results.extend(
+        strategy.start(grid, ArrayRecord([numpy.zeros(4)]), num_rounds=ROUNDS).arrays.to_numpy_ndarrays()
+    )
 
 
 run_simulation(server, client, CLIENTS, backend_config={"client_resources": {"num_cpus": 2, "num_gpus": 0}})

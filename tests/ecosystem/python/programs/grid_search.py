@@ -9,7 +9,11 @@ from sklearn.svm import SVC
 
 
 def scores(n_jobs):
-    return GridSearchCV(SVC(), {"C": [0.1, 1, 10], "gamma": [1e-4, 1e-3]}, cv=3, n_jobs=n_jobs).fit(*load_digits(return_X_y=True)).cv_results_["mean_test_score"]
+    return (
+        GridSearchCV(SVC(), {"C": [0.1, 1, 10], "gamma": [1e-4, 1e-3]}, cv=3, n_jobs=n_jobs)
+        .fit(*load_digits(return_X_y=True))
+        .cv_results_["mean_test_score"]
+    )
 
 
 register_ray()

@@ -41,9 +41,14 @@ ray.init()
 inputs, outputs = {"days": 30_000}, ["average", "deviation"]
 module = sys.modules[__name__]
 distributed = driver.Driver({}, module, adapter=h_ray.RayGraphAdapter(base.PandasDataFrameResult()))
-pandas.testing.assert_frame_equal(distributed.execute(outputs, inputs=inputs), driver.Driver({}, module).execute(outputs, inputs=inputs))
+pandas.testing.assert_frame_equal(
+    distributed.execute(outputs, inputs=inputs), driver.Driver({}, module).execute(outputs, inputs=inputs)
+)
 ray.shutdown()  # The task executor connects by itself.
 builder = driver.Builder().enable_dynamic_execution(allow_experimental_mode=True).with_modules(module)
-results = [builder.copy().with_remote_executor(executor).build().execute(["squares"], inputs=inputs) for executor in (h_ray.RayTaskExecutor(), SynchronousLocalTaskExecutor())]
+results = [
+    builder.copy().with_remote_executor(executor).build().execute(["squares"], inputs=inputs)
+    for executor in (h_ray.RayTaskExecutor(), SynchronousLocalTaskExecutor())
+]
 assert results == [{"squares": [0, 1, 4, 9, 16, 25]}] * 2, results
 print("equal")

@@ -30,14 +30,22 @@ class Classifier:
 
     def label(self, images):
         with torch.inference_mode():
-            scores, labels = self.model(torch.stack([self.transform(Image.fromarray(image)) for image in images])).max(1)
-        return {"shape": [str(image.shape) for image in images], "label": labels.numpy(), "score": scores.numpy()}
+            scores, labels = self.model(
+                torch.stack([self.transform(Image.fromarray(image)) for image in images])
+            ).max(1)
+        return {
+            "shape": [str(image.shape) for image in images],
+            "label": labels.numpy(),
+            "score": scores.numpy(),
+        }
 
     def __call__(self, batch):
         self.batches += 1
         (WORK / "batches" / f"{self.host} {self.batches}").touch()
         # Neither host finishes all photos while the other still loads the model.
-        while not all((WORK / "batches" / f"{host} {min(self.batches, 2)}").exists() for host in ("first", "second")):
+        while not all(
+            (WORK / "batches" / f"{host} {min(self.batches, 2)}").exists() for host in ("first", "second")
+        ):
             time.sleep(0.01)
         while (self.host, self.batches) == ("second", 2) and (WORK / "hold").exists():
             time.sleep(0.01)
@@ -46,6 +54,14 @@ class Classifier:
 
 if sys.argv[2:] == ["loop"]:
     classifier = Classifier()
-    parquet.write_table(pa.concat_tables(pa.table(classifier.label([np.asarray(Image.open(path))])) for path in sorted(Path("photos").iterdir())), "expected.parquet")
+    parquet.write_table(
+        pa.concat_tables(
+            pa.table(classifier.label([np.asarray(Image.open(path))]))
+            for path in sorted(Path("photos").iterdir())
+        ),
+        "expected.parquet",
+    )
 else:
-    troupe.data.read_images("photos/").map_batches(Classifier, concurrency=2, batch_size=32).write_parquet("labels/")
+    troupe.data.read_images("photos/").map_batches(Classifier, concurrency=2, batch_size=32).write_parquet(
+        "labels/"
+    )

@@ -55,7 +55,9 @@ result = {
     "counted": [list(stream) for stream in streams],
     "failed": [fails(response) for response in [handle.forget.remote(value) for value in range(2)]],
     "models": [handle.options(multiplexed_model_id=name).remote().result() for name in "abac"],
-    "header": requests.get("http://127.0.0.1:8000/", headers={"serve_multiplexed_model_id": "b"}, timeout=60).json(),
+    "header": requests.get(
+        "http://127.0.0.1:8000/", headers={"serve_multiplexed_model_id": "b"}, timeout=60
+    ).json(),
 }
 serve.shutdown()
 print("result", json.dumps(result))

@@ -56,15 +56,25 @@ class Ingress:
         body = await request.json()
         if body == "other":
             return await serve.get_app_handle("other").remote(20)
-        return {"text": "é", "none": None, "bytes": b"raw"}[body] if isinstance(body, str) else {"value": await self.compute(np.array(body)), "query": request.query_params["q"]}
+        return (
+            {"text": "é", "none": None, "bytes": b"raw"}[body]
+            if isinstance(body, str)
+            else {"value": await self.compute(np.array(body)), "query": request.query_params["q"]}
+        )
 
 
 def post(body):
     try:
-        response = urllib.request.urlopen("http://127.0.0.1:8000/sums/any?q=a%20b", json.dumps(body).encode(), 60)
+        response = urllib.request.urlopen(
+            "http://127.0.0.1:8000/sums/any?q=a%20b", json.dumps(body).encode(), 60
+        )
     except urllib.error.HTTPError as error:
         response = error
-    return response.status, response.headers["content-type"] if response.status == 200 else "", response.read().decode()
+    return (
+        response.status,
+        response.headers["content-type"] if response.status == 200 else "",
+        response.read().decode(),
+    )
 
 
 ray.init(num_cpus=2)
@@ -76,7 +86,10 @@ result = {
     "caught": handle.catch.remote().result(),
     "inner": serve.get_deployment_handle("Adder_1", "default").remote(ray.put(5)).result(),
     "http": [post(body) for body in ([1, 2], "text", "none", "bytes", "other", "missing")],
-    "status": {name: [application.status == "RUNNING", sorted(application.deployments)] for name, application in serve.status().applications.items()},
+    "status": {
+        name: [application.status == "RUNNING", sorted(application.deployments)]
+        for name, application in serve.status().applications.items()
+    },
 }
 try:
     handle.compute.remote("text").result()

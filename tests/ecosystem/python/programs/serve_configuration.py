@@ -9,11 +9,22 @@ from pathlib import Path
 import ray
 from ray import serve
 
-AUTOSCALING = {"min_replicas": 1, "max_replicas": 2, "target_ongoing_requests": 1, "upscale_delay_s": 0.1, "downscale_delay_s": 0.5, "look_back_period_s": 1,
-               "metrics_interval_s": 0.2}
+AUTOSCALING = {
+    "min_replicas": 1,
+    "max_replicas": 2,
+    "target_ongoing_requests": 1,
+    "upscale_delay_s": 0.1,
+    "downscale_delay_s": 0.5,
+    "look_back_period_s": 1,
+    "metrics_interval_s": 0.2,
+}
 
 
-@serve.deployment(user_config={"threshold": 1}, ray_actor_options={"num_cpus": 0, "runtime_env": {"env_vars": {"COLOR": "red"}}}, health_check_period_s=0.2)
+@serve.deployment(
+    user_config={"threshold": 1},
+    ray_actor_options={"num_cpus": 0, "runtime_env": {"env_vars": {"COLOR": "red"}}},
+    health_check_period_s=0.2,
+)
 class Filter:
     def __init__(self, gate):
         self.gate, self.is_healthy = Path(gate), True
@@ -27,7 +38,12 @@ class Filter:
 
     def __call__(self, values):
         context = serve.get_replica_context()
-        return [[value for value in values if value > self.threshold], os.environ["COLOR"], context.app_name, context.deployment]
+        return [
+            [value for value in values if value > self.threshold],
+            os.environ["COLOR"],
+            context.app_name,
+            context.deployment,
+        ]
 
     def process(self, is_healthy=True):
         self.is_healthy &= is_healthy
@@ -71,7 +87,11 @@ handle = serve.run(Filter.bind(str(gate)))
 result = {"first": handle.remote([1, 2, 3]).result()}
 first = handle.process.remote(False).result()
 result["replaced"] = wait_until(lambda: process() != first)
-handle = serve.run(Filter.options(user_config={"threshold": 2}, max_ongoing_requests=1, max_queued_requests=1).bind(str(gate)))
+handle = serve.run(
+    Filter.options(user_config={"threshold": 2}, max_ongoing_requests=1, max_queued_requests=1).bind(
+        str(gate)
+    )
+)
 result["updated"] = handle.remote([1, 2, 3]).result()
 held = handle.wait.remote()
 wait_until(gate.with_suffix(".entered").exists)

@@ -52,7 +52,12 @@ class Shop:
 
     @app.get("/")
     def root(self, request: Request, name: str = Depends(customer)):
-        return {"text": f"{request.app.state.greeting} {name}", "path": request.url.path, "root": request.scope["root_path"], "client": request.client.host}
+        return {
+            "text": f"{request.app.state.greeting} {name}",
+            "path": request.url.path,
+            "root": request.scope["root_path"],
+            "client": request.client.host,
+        }
 
     @app.post("/items/{number}", status_code=201, tags=["items"])
     async def add(self, number: int, item: Item) -> Item:
@@ -78,13 +83,38 @@ class Shop:
 
 
 def send(method, path, body=None):
-    response = requests.request(method, f"http://127.0.0.1:8000/shop{path}", json=body, allow_redirects=False, timeout=60)
-    return [response.status_code, [response.headers.get(name) for name in ("content-type", "x-shop", "location")], response.cookies.get_dict(), response.text]
+    response = requests.request(
+        method, f"http://127.0.0.1:8000/shop{path}", json=body, allow_redirects=False, timeout=60
+    )
+    return [
+        response.status_code,
+        [response.headers.get(name) for name in ("content-type", "x-shop", "location")],
+        response.cookies.get_dict(),
+        response.text,
+    ]
 
 
 ray.init(num_cpus=2)
 serve.run(Shop.bind(2), route_prefix="/shop")
-calls = [("GET", "/?name=ada"), ("GET", ""), ("POST", "/items/1", {"name": "é"}), ("POST", "/items/0", {"name": "a"}), ("POST", "/items/x", {}), ("DELETE", "/items/1"),
-         ("PUT", "/items/1"), ("GET", "/stock/count?limit=2"), ("GET", "/old"), ("GET", "/broken"), ("GET", "/none"), ("GET", "/docs"), ("HEAD", "/docs")]
-print("result", json.dumps({"responses": [send(*call) for call in calls], "schema": json.loads(send("GET", "/openapi.json")[3])}))
+calls = [
+    ("GET", "/?name=ada"),
+    ("GET", ""),
+    ("POST", "/items/1", {"name": "é"}),
+    ("POST", "/items/0", {"name": "a"}),
+    ("POST", "/items/x", {}),
+    ("DELETE", "/items/1"),
+    ("PUT", "/items/1"),
+    ("GET", "/stock/count?limit=2"),
+    ("GET", "/old"),
+    ("GET", "/broken"),
+    ("GET", "/none"),
+    ("GET", "/docs"),
+    ("HEAD", "/docs"),
+]
+print(
+    "result",
+    json.dumps(
+        {"responses": [send(*call) for call in calls], "schema": json.loads(send("GET", "/openapi.json")[3])}
+    ),
+)
 serve.shutdown()

@@ -54,7 +54,9 @@ class Chat:
 
     async def __call__(self, request):
         text = request.query_params.get("text")
-        return StreamingResponse(self.lines(text) if text else self.words.forever.remote(), media_type="text/event-stream")
+        return StreamingResponse(
+            self.lines(text) if text else self.words.forever.remote(), media_type="text/event-stream"
+        )
 
 
 def wait_for(event):
@@ -66,7 +68,12 @@ ray.init(num_cpus=2)
 serve.run(Chat.bind(Words.bind()))
 words = serve.get_deployment_handle("Words", app_name="default")
 response = requests.get("http://127.0.0.1:8000/?text=one+two+three", timeout=60)
-result = {"type": response.headers["content-type"], "text": response.text, "direct": list(words.options(stream=True).split.remote("a b")), "broken": []}
+result = {
+    "type": response.headers["content-type"],
+    "text": response.text,
+    "direct": list(words.options(stream=True).split.remote("a b")),
+    "broken": [],
+}
 with requests.get("http://127.0.0.1:8000/", stream=True, timeout=60) as endless:
     lines = endless.iter_lines(chunk_size=None)
     result["endless"] = [next(lines).decode() for _ in range(5)]

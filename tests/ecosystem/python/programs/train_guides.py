@@ -54,7 +54,10 @@ def torch_loop(config):
         with tempfile.TemporaryDirectory() as directory:
             torch.save({"model": model.state_dict(), "epoch": epoch}, os.path.join(directory, "model.pt"))
             is_first = ray.train.get_context().get_world_rank() == 0
-            ray.train.report({"loss": round(loss.item(), 4), "epoch": epoch, "resumed": bool(checkpoint)}, checkpoint=Checkpoint.from_directory(directory) if is_first else None)
+            ray.train.report(
+                {"loss": round(loss.item(), 4), "epoch": epoch, "resumed": bool(checkpoint)},
+                checkpoint=Checkpoint.from_directory(directory) if is_first else None,
+            )
 
 
 class Regression(pl.LightningModule):
@@ -72,15 +75,37 @@ class Regression(pl.LightningModule):
 
 def lightning_loop():
     pl.seed_everything(0)
-    trainer = pl.Trainer(max_epochs=2, devices="auto", accelerator="auto", strategy=ray.train.lightning.RayDDPStrategy(), logger=False, enable_checkpointing=False,
-                         plugins=[ray.train.lightning.RayLightningEnvironment()], callbacks=[ray.train.lightning.RayTrainReportCallback()], enable_progress_bar=False)
-    ray.train.lightning.prepare_trainer(trainer).fit(Regression(), train_dataloaders=DataLoader(make_data(), batch_size=8, shuffle=True))
+    trainer = pl.Trainer(
+        max_epochs=2,
+        devices="auto",
+        accelerator="auto",
+        strategy=ray.train.lightning.RayDDPStrategy(),
+        logger=False,
+        enable_checkpointing=False,
+        plugins=[ray.train.lightning.RayLightningEnvironment()],
+        callbacks=[ray.train.lightning.RayTrainReportCallback()],
+        enable_progress_bar=False,
+    )
+    ray.train.lightning.prepare_trainer(trainer).fit(
+        Regression(), train_dataloaders=DataLoader(make_data(), batch_size=8, shuffle=True)
+    )
 
 
 def transformers_loop():
     torch.manual_seed(0)
-    model = transformers.GPT2LMHeadModel(transformers.GPT2Config(vocab_size=16, n_embd=8, n_layer=1, n_head=1, n_positions=8))
-    arguments = transformers.TrainingArguments(tempfile.mkdtemp(), max_steps=4, save_steps=2, logging_steps=1, use_cpu=True, report_to=[], disable_tqdm=True, learning_rate=0.01)
+    model = transformers.GPT2LMHeadModel(
+        transformers.GPT2Config(vocab_size=16, n_embd=8, n_layer=1, n_head=1, n_positions=8)
+    )
+    arguments = transformers.TrainingArguments(
+        tempfile.mkdtemp(),
+        max_steps=4,
+        save_steps=2,
+        logging_steps=1,
+        use_cpu=True,
+        report_to=[],
+        disable_tqdm=True,
+        learning_rate=0.01,
+    )
     batches = ray.train.get_dataset_shard("train").iter_torch_batches(batch_size=4)
     trainer = transformers.Trainer(model, arguments, train_dataset=batches)
     trainer.add_callback(ray.train.huggingface.transformers.RayTrainReportCallback())
@@ -89,7 +114,13 @@ def transformers_loop():
 
 def fit(name, loop, config=None, datasets=None, **settings):
     scaling = ScalingConfig(num_workers=2, resources_per_worker={"CPU": 0.5})
-    return TorchTrainer(loop, train_loop_config=config, datasets=datasets, scaling_config=scaling, run_config=RunConfig(name=name, storage_path=STORAGE, **settings)).fit()
+    return TorchTrainer(
+        loop,
+        train_loop_config=config,
+        datasets=datasets,
+        scaling_config=scaling,
+        run_config=RunConfig(name=name, storage_path=STORAGE, **settings),
+    ).fit()
 
 
 def trial(config):
@@ -97,16 +128,62 @@ def trial(config):
 
 
 ray.init(num_cpus=3, include_dashboard=False, _node_ip_address="127.0.0.1")
-plain = fit("torch", torch_loop, {"lr": 0.05, "fails": True}, failure_config=FailureConfig(max_failures=1),
-            checkpoint_config=CheckpointConfig(num_to_keep=2, checkpoint_score_attribute="loss", checkpoint_score_order="min"))
+plain = fit(
+    "torch",
+    torch_loop,
+    {"lr": 0.05, "fails": True},
+    failure_config=FailureConfig(max_failures=1),
+    checkpoint_config=CheckpointConfig(
+        num_to_keep=2, checkpoint_score_attribute="loss", checkpoint_score_order="min"
+    ),
+)
 lightning = fit("lightning", lightning_loop)
 # All rows are equal, because Ray does not promise which rank gets which.
-language = fit("transformers", transformers_loop, datasets={"train": ray.data.range(32).map(lambda row: dict.fromkeys(("input_ids", "labels"), torch.arange(8).numpy()))})
-sweep = tune.Tuner(trial, param_space={"lr": tune.grid_search([0.001, 0.05])}, tune_config=tune.TuneConfig(max_concurrent_trials=1), run_config=tune.RunConfig(storage_path=STORAGE)).fit()
+language = fit(
+    "transformers",
+    transformers_loop,
+    datasets={
+        "train": ray.data.range(32).map(
+            lambda row: dict.fromkeys(("input_ids", "labels"), torch.arange(8).numpy())
+        )
+    },
+)
+sweep = tune.Tuner(
+    trial,
+    param_space={"lr": tune.grid_search([0.001, 0.05])},
+    tune_config=tune.TuneConfig(max_concurrent_trials=1),
+    run_config=tune.RunConfig(storage_path=STORAGE),
+).fit()
 best = sweep.get_best_result("loss", "min")
-print("result", json.dumps({
-    "torch": [plain.metrics, [metrics for _, metrics in plain.best_checkpoints], rounded(torch.load(Path(plain.checkpoint.path, "model.pt"))["model"].values())],
-    "lightning": [sorted(lightning.metrics), lightning.metrics["step"], rounded(torch.load(Path(lightning.checkpoint.path, "checkpoint.ckpt"))["state_dict"].values())],
-    "transformers": [language.metrics["step"], rounded(transformers.GPT2LMHeadModel.from_pretrained(Path(language.checkpoint.path, "checkpoint")).parameters())],
-    "sweep": [best.config["lr"], best.metrics["loss"], os.path.isdir(best.metrics["checkpoint_path"])],
-}))
+print(
+    "result",
+    json.dumps(
+        {
+            "torch": [
+                plain.metrics,
+                [metrics for _, metrics in plain.best_checkpoints],
+                rounded(torch.load(Path(plain.checkpoint.path, "model.pt"))["model"].values()),
+            ],
+            "lightning": [
+                sorted(lightning.metrics),
+                lightning.metrics["step"],
+                rounded(
+                    torch.load(Path(lightning.checkpoint.path, "checkpoint.ckpt"))["state_dict"].values()
+                ),
+            ],
+            "transformers": [
+                language.metrics["step"],
+                rounded(
+                    transformers.GPT2LMHeadModel.from_pretrained(
+                        Path(language.checkpoint.path, "checkpoint")
+                    ).parameters()
+                ),
+            ],
+            "sweep": [
+                best.config["lr"],
+                best.metrics["loss"],
+                os.path.isdir(best.metrics["checkpoint_path"]),
+            ],
+        }
+    ),
+)

@@ -12,7 +12,12 @@ from pathlib import Path
 
 import torch
 from torch.distributed import checkpoint as sharded
-from torch.distributed.checkpoint.state_dict import StateDictOptions, get_model_state_dict, get_state_dict, set_state_dict
+from torch.distributed.checkpoint.state_dict import (
+    StateDictOptions,
+    get_model_state_dict,
+    get_state_dict,
+    set_state_dict,
+)
 from torch.distributed.fsdp import fully_shard
 from torch.utils.data import DataLoader, TensorDataset
 
@@ -27,7 +32,11 @@ PREFIX = os.path.abspath(NAME)
 
 def pause_at(place, step):
     pause = Path(f"{PREFIX}.pause")
-    if train.get_context().get_world_rank() == 0 and pause.exists() and pause.read_text() == f"{place} {step}":
+    if (
+        train.get_context().get_world_rank() == 0
+        and pause.exists()
+        and pause.read_text() == f"{place} {step}"
+    ):
         Path(f"{PREFIX}.paused").touch()
         while pause.read_text() == f"{place} {step}":
             time.sleep(0.01)
@@ -38,8 +47,16 @@ def loop():
     Path(f"{PREFIX}.rank.{rank}").write_text(str(os.getpid()))
     torch.manual_seed(0)
     inputs = torch.randn(SAMPLES, 4)
-    loader = prepare_data_loader(DataLoader(TensorDataset(inputs, inputs.sum(1, keepdim=True), torch.arange(SAMPLES)), batch_size=4, shuffle=True))
-    model = torch.nn.Sequential(torch.nn.Linear(4, 16), torch.nn.Dropout(0.1), torch.nn.ReLU(), torch.nn.Linear(16, 1))
+    loader = prepare_data_loader(
+        DataLoader(
+            TensorDataset(inputs, inputs.sum(1, keepdim=True), torch.arange(SAMPLES)),
+            batch_size=4,
+            shuffle=True,
+        )
+    )
+    model = torch.nn.Sequential(
+        torch.nn.Linear(4, 16), torch.nn.Dropout(0.1), torch.nn.ReLU(), torch.nn.Linear(16, 1)
+    )
     model = prepare_model(model) if SCHEME == "ddp" else fully_shard(model)
     optimizer = torch.optim.AdamW(model.parameters(), lr=0.01)
     progress = {"step": 0, "loader": {"epoch": 0}, "used": []}
@@ -47,7 +64,9 @@ def loop():
         with checkpoint.as_directory() as directory:
             state = dict(zip(("model", "optimizer"), get_state_dict(model, optimizer), strict=True))
             sharded.load(state, checkpoint_id=directory)
-            set_state_dict(model, optimizer, model_state_dict=state["model"], optim_state_dict=state["optimizer"])
+            set_state_dict(
+                model, optimizer, model_state_dict=state["model"], optim_state_dict=state["optimizer"]
+            )
             progress = json.loads(Path(directory, "progress.json").read_text())
             loader.load_state_dict(progress["loader"])
     for epoch in range(progress["loader"]["epoch"], EPOCHS):
@@ -67,8 +86,13 @@ def loop():
                 train.report({"loss": loss})
                 continue
             with tempfile.TemporaryDirectory() as directory:
-                sharded.save(dict(zip(("model", "optimizer"), get_state_dict(model, optimizer), strict=True)), checkpoint_id=directory)
-                Path(directory, "progress.json").write_text(json.dumps(progress | {"loader": loader.state_dict()}))
+                sharded.save(
+                    dict(zip(("model", "optimizer"), get_state_dict(model, optimizer), strict=True)),
+                    checkpoint_id=directory,
+                )
+                Path(directory, "progress.json").write_text(
+                    json.dumps(progress | {"loader": loader.state_dict()})
+                )
                 pause_at("checkpoint", progress["step"])
                 train.report({"loss": loss}, train.Checkpoint(directory))
     weights = get_model_state_dict(model, options=StateDictOptions(full_state_dict=True))
@@ -76,7 +100,17 @@ def loop():
 
 
 troupe.init()
-run = train.RunConfig(NAME, STORAGE[0] if STORAGE else "runs", failure_config=train.FailureConfig(20), checkpoint_config=train.CheckpointConfig(2))
+run = train.RunConfig(
+    NAME,
+    STORAGE[0] if STORAGE else "runs",
+    failure_config=train.FailureConfig(20),
+    checkpoint_config=train.CheckpointConfig(2),
+)
 scaling = train.ScalingConfig((int(MIN_RANKS), int(MAX_RANKS)), placement_strategy="SPREAD")
-result = train.TorchTrainer(loop, scaling_config=scaling, run_config=run, torch_config=train.TorchConfig(timeout_s=float(os.environ.get("HANG_SECONDS", "600")))).fit()
+result = train.TorchTrainer(
+    loop,
+    scaling_config=scaling,
+    run_config=run,
+    torch_config=train.TorchConfig(timeout_s=float(os.environ.get("HANG_SECONDS", "600"))),
+).fit()
 Path(f"{PREFIX}.json").write_text(json.dumps(result.return_value))

@@ -23,16 +23,30 @@ class Climber(tune.Trainable):
 
 
 ray.init(num_cpus=2, include_dashboard=False)
-scheduler = PopulationBasedTraining(time_attr="training_iteration", perturbation_interval=3, quantile_fraction=0.5, synch=True,
-                                    hyperparam_mutations={"rate": tune.uniform(0.5, 1.5)})
+scheduler = PopulationBasedTraining(
+    time_attr="training_iteration",
+    perturbation_interval=3,
+    quantile_fraction=0.5,
+    synch=True,
+    hyperparam_mutations={"rate": tune.uniform(0.5, 1.5)},
+)
 results = tune.Tuner(
     Climber,
     param_space={"rate": tune.grid_search([0.001, 1.0])},
     tune_config=tune.TuneConfig(metric="height", mode="max", scheduler=scheduler),
     run_config=tune.RunConfig(stop={"training_iteration": 6}),
 ).fit()
-print("result", json.dumps({
-    "members": [{name: result.metrics[name] for name in ("steps", "first", "training_iteration")} for result in results],
-    "mutated": sorted(result.config["rate"] != 1.0 for result in results), "high": [result.metrics["height"] >= 4.5 for result in results],
-    "checkpoints": [result.checkpoint is not None for result in results],
-}))
+print(
+    "result",
+    json.dumps(
+        {
+            "members": [
+                {name: result.metrics[name] for name in ("steps", "first", "training_iteration")}
+                for result in results
+            ],
+            "mutated": sorted(result.config["rate"] != 1.0 for result in results),
+            "high": [result.metrics["height"] >= 4.5 for result in results],
+            "checkpoints": [result.checkpoint is not None for result in results],
+        }
+    ),
+)

@@ -33,10 +33,23 @@ path = os.path.join(HERE, "results", "experiment")
 if tune.Tuner.can_restore(path):
     tuner = tune.Tuner.restore(path, trainable=train, resume_errored=True)
 else:
-    tuner = tune.Tuner(train, param_space={"x": tune.grid_search([1, 2, 3])}, tune_config=tune.TuneConfig(metric="score", mode="max"),
-                       run_config=tune.RunConfig(name="experiment", storage_path=str(HERE / "results")))
+    tuner = tune.Tuner(
+        train,
+        param_space={"x": tune.grid_search([1, 2, 3])},
+        tune_config=tune.TuneConfig(metric="score", mode="max"),
+        run_config=tune.RunConfig(name="experiment", storage_path=str(HERE / "results")),
+    )
 results = tuner.fit()
-print("result", json.dumps({
-    "trials": sorted([result.config["x"], result.metrics["score"], result.metrics["training_iteration"]] for result in results),
-    "best": results.get_best_result().config, "epochs": sorted((HERE / "epochs").read_text().splitlines()),
-}))
+print(
+    "result",
+    json.dumps(
+        {
+            "trials": sorted(
+                [result.config["x"], result.metrics["score"], result.metrics["training_iteration"]]
+                for result in results
+            ),
+            "best": results.get_best_result().config,
+            "epochs": sorted((HERE / "epochs").read_text().splitlines()),
+        }
+    ),
+)

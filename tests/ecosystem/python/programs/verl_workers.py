@@ -29,12 +29,16 @@ class Scaler(Worker):
 
 ray.init()
 pool = RayResourcePool([1, 1], use_gpu=False, max_colocate_count=2)
-colocated = create_colocated_worker_cls({"double": RayClassWithInitArgs(Scaler, 2), "triple": RayClassWithInitArgs(Scaler, 3)})
+colocated = create_colocated_worker_cls(
+    {"double": RayClassWithInitArgs(Scaler, 2), "triple": RayClassWithInitArgs(Scaler, 3)}
+)
 whole = RayWorkerGroup(pool, colocated, device_name="cpu")
 groups = whole.spawn(["double", "triple"])
 assert groups["double"].join() == list(enumerate(sorted(node["NodeManagerAddress"] for node in ray.nodes())))
 x = torch.arange(40_000.0, dtype=torch.float64).reshape(8, -1)
 for name, factor in (("double", 2), ("triple", 3)):
-    torch.testing.assert_close(groups[name].normalize(DataProto.from_dict({"x": x})).batch["y"], factor * x / x.sum())
+    torch.testing.assert_close(
+        groups[name].normalize(DataProto.from_dict({"x": x})).batch["y"], factor * x / x.sum()
+    )
 assert all(whole._is_worker_alive(worker) for worker in whole.workers)
 print("equal")

@@ -48,6 +48,8 @@ if __name__ == "__main__":
     callbacks = [ModelCheckpoint("checkpoints", monitor="val_loss")]
     if args.bar == "tqdm":
         callbacks.append(TQDMProgressBar())
-    trainer = L.Trainer(max_epochs=round(0.2 / args.lr), logger=logger, log_every_n_steps=1, callbacks=callbacks)
+    trainer = L.Trainer(
+        max_epochs=round(0.2 / args.lr), logger=logger, log_every_n_steps=1, callbacks=callbacks
+    )
     model = Regression(args.lr, bar_only=args.bar == "tqdm")
     trainer.fit(model, DataLoader(data, batch_size=16), DataLoader(data, batch_size=32))

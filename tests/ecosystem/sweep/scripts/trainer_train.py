@@ -26,7 +26,9 @@ else:
     words = ["[PAD]", "[UNK]", "[CLS]", "[SEP]", "[MASK]", "good", "bad"]
     tokenizer = transformers.BertTokenizer(vocab={word: index for index, word in enumerate(words)})
     sizes = {"hidden_size": 8, "intermediate_size": 8, "num_hidden_layers": 1, "num_attention_heads": 1}
-    model = transformers.BertForSequenceClassification(transformers.BertConfig(vocab_size=len(words), **sizes))
+    model = transformers.BertForSequenceClassification(
+        transformers.BertConfig(vocab_size=len(words), **sizes)
+    )
 # The labels are unbalanced, so the loss falls from the first step.
 data = [{**tokenizer(text), "labels": int(text == "good")} for text in ["good", "good", "good", "bad"] * 4]
 
@@ -42,7 +44,9 @@ training_args = transformers.TrainingArguments(
     load_best_model_at_end=True,
     report_to=args.report_to,
 )
-trainer = transformers.Trainer(model, training_args, train_dataset=data, eval_dataset=data, processing_class=tokenizer)
+trainer = transformers.Trainer(
+    model, training_args, train_dataset=data, eval_dataset=data, processing_class=tokenizer
+)
 trainer.callback_handler.callbacks.insert(0, Record())  # Before the callbacks that report.
 trainer.train()
 trainer.save_model()

@@ -8,7 +8,13 @@ import pathlib
 import wandb
 
 seen = {}
-defaults = {"lr": 0.01, "model.depth": 1, "optimizer": {"rate": 1, "momentum": 0.9}, "shape": (3, 4), "batch": 64}
+defaults = {
+    "lr": 0.01,
+    "model.depth": 1,
+    "optimizer": {"rate": 1, "momentum": 0.9},
+    "shape": (3, 4),
+    "batch": 64,
+}
 with wandb.init(config=defaults) as run:
     seen["initial"] = copy.deepcopy(dict(run.config))
     seen["defaults"] = defaults
@@ -20,7 +26,12 @@ with wandb.init(config=defaults) as run:
     wandb.config.setdefaults({"batch": 1, "seed": 5})
     wandb.config.later = "value"
     seen["changed"] = run.config.as_dict()
-    seen["access"] = [run.config.lr, run.config["model.depth"], run.config.optimizer["rate"], run.config.values]
+    seen["access"] = [
+        run.config.lr,
+        run.config["model.depth"],
+        run.config.optimizer["rate"],
+        run.config.values,
+    ]
     seen["missing"] = [run.config.get("absent", 3), "absent" in run.config, hasattr(run.config, "absent")]
     seen["keys"] = sorted(run.config.keys())
     seen["items"] = dict(run.config.items())

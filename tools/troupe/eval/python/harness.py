@@ -18,7 +18,9 @@ try:
     from lm_eval.tasks._index import Entry, Kind
     from lm_eval.utils import handle_non_serializable
 except ImportError as error:
-    sys.exit(f"cannot import lm-evaluation-harness with {sys.executable}: {error}; run `pip install 'lm-eval[hf,api]>=0.4.13'`, or set TROUPE_PYTHON")
+    sys.exit(
+        f"cannot import lm-evaluation-harness with {sys.executable}: {error}; run `pip install 'lm-eval[hf,api]>=0.4.13'`, or set TROUPE_PYTHON"
+    )
 
 Json = dict[str, Any]
 
@@ -40,14 +42,22 @@ class Tasks(TaskManager):  # type: ignore[misc]
         files = {task: names_in(Path(task)) for task in request["tasks"] if os.path.isfile(task)}
         self.named = {name for names in files.values() for name in names.values()}
         self.group_files = {file: names["group"] for file, names in files.items() if "group" in names}
-        self.directories = [*request["include_paths"], *(os.path.dirname(os.path.abspath(file)) for file in self.group_files)]
+        self.directories = [
+            *request["include_paths"],
+            *(os.path.dirname(os.path.abspath(file)) for file in self.group_files),
+        ]
         names = [task for task in request["tasks"] if task not in files]
         # Indexing the harness's own tasks takes long, and only names and groups need it.
-        super().__init__(include_path=self.directories, include_defaults=bool(names or self.group_files),
-                         metadata=arguments | request["harness_arguments"].get("metadata", {}))
+        super().__init__(
+            include_path=self.directories,
+            include_defaults=bool(names or self.group_files),
+            metadata=arguments | request["harness_arguments"].get("metadata", {}),
+        )
         for name in names:
             if name not in self.all_tasks:
-                sys.exit(f'TASK must be a YAML file or a name that `lm-eval ls tasks` or --include-path has, got "{name}"')
+                sys.exit(
+                    f'TASK must be a YAML file or a name that `lm-eval ls tasks` or --include-path has, got "{name}"'
+                )
 
     def load(self, task_list: list[str]) -> Json:
         loaded: Json = {"tasks": {}, "groups": {}, "group_map": {}}
@@ -58,7 +68,9 @@ class Tasks(TaskManager):  # type: ignore[misc]
             part = super().load([group or task])
             for name in part["tasks"] | part["groups"]:
                 if origins.setdefault(name, task) != task:
-                    sys.exit(f'each task and group must have a name of its own, but both {origins[name]} and {task} have "{name}"')
+                    sys.exit(
+                        f'each task and group must have a name of its own, but both {origins[name]} and {task} have "{name}"'
+                    )
             for key, values in loaded.items():
                 values.update(part[key])
         self.refuse_ambiguous(origins.keys() - self.named)
@@ -66,10 +78,19 @@ class Tasks(TaskManager):  # type: ignore[misc]
 
     def refuse_ambiguous(self, names: set[str]) -> None:
         origins: dict[str, Path] = {}
-        for file in sorted({file.resolve() for directory in self.directories for file in Path(directory).rglob("*.yaml") if ".ipynb_checkpoints" not in file.parts}):
+        for file in sorted(
+            {
+                file.resolve()
+                for directory in self.directories
+                for file in Path(directory).rglob("*.yaml")
+                if ".ipynb_checkpoints" not in file.parts
+            }
+        ):
             for name in names.intersection(names_in(file).values()):
                 if origins.setdefault(name, file) != file:
-                    sys.exit(f'"{name}" must have one definition, but both {origins[name]} and {file} define it')
+                    sys.exit(
+                        f'"{name}" must have one definition, but both {origins[name]} and {file} define it'
+                    )
 
 
 def local_model(source: Json) -> tuple[str, Json]:
@@ -85,12 +106,19 @@ def local_model(source: Json) -> tuple[str, Json]:
 def require_prompt_logprobs(url: str, name: str) -> None:
     """The harness would take the empty sum for a likelihood if the engine ignored `echo`."""
     request = {"model": name, "prompt": "One, two, three, four", "max_tokens": 1, "echo": True, "logprobs": 1}
-    response = requests.post(url, json=request, headers={"Authorization": f"Bearer {os.environ.get('OPENAI_API_KEY', '')}"}, timeout=300)
+    response = requests.post(
+        url,
+        json=request,
+        headers={"Authorization": f"Bearer {os.environ.get('OPENAI_API_KEY', '')}"},
+        timeout=300,
+    )
     logprobs = response.json()["choices"][0].get("logprobs") if response.ok else None
     if len((logprobs or {}).get("token_logprobs") or ()) < 2:
         answer = "" if response.ok else f" (status {response.status_code}: {response.text[:300]})"
-        sys.exit(f"these tasks need the log probabilities of prompts, which the engine of {name} does not return{answer}; "
-                 f"pass served:{name} to load the same version with transformers")
+        sys.exit(
+            f"these tasks need the log probabilities of prompts, which the engine of {name} does not return{answer}; "
+            f"pass served:{name} to load the same version with transformers"
+        )
 
 
 def deployed_model(source: Json, given: Json, request: Json) -> tuple[str, Json]:
@@ -98,12 +126,22 @@ def deployed_model(source: Json, given: Json, request: Json) -> tuple[str, Json]
     name, url = source["deployment"], f"{source['url']}/v1/completions"
     if all(task.get_config("output_type") == "generate_until" for task in tasks):
         if request["harness_arguments"]["apply_chat_template"]:
-            return "local-chat-completions", {"model": name, "base_url": f"{source['url']}/v1/chat/completions"}
+            return "local-chat-completions", {
+                "model": name,
+                "base_url": f"{source['url']}/v1/chat/completions",
+            }
         return "local-completions", {"model": name, "base_url": url, "tokenizer_backend": None}
     require_prompt_logprobs(url, name)
     if "tokenizer" not in source | given:
-        sys.exit(f"these tasks need the tokenizer of {name}, whose version has no tokenizer_config.json; pass tokenizer=DIRECTORY to --model-arg or --baseline-arg")
-    return "local-completions", {"model": name, "base_url": url, "tokenizer_backend": "huggingface", "tokenizer": source.get("tokenizer")}
+        sys.exit(
+            f"these tasks need the tokenizer of {name}, whose version has no tokenizer_config.json; pass tokenizer=DIRECTORY to --model-arg or --baseline-arg"
+        )
+    return "local-completions", {
+        "model": name,
+        "base_url": url,
+        "tokenizer_backend": "huggingface",
+        "tokenizer": source.get("tokenizer"),
+    }
 
 
 def finite(value: Any) -> float | None:
@@ -127,18 +165,37 @@ def scores_of(results: Json) -> Json:
 
 
 def evaluate(source: Json, given: Json, request: Json, output: Path) -> None:
-    kind, arguments = deployed_model(source, given, request) if "deployment" in source else local_model(source)
+    kind, arguments = (
+        deployed_model(source, given, request) if "deployment" in source else local_model(source)
+    )
     arguments |= given
     settings = {"device": arguments.pop("device", None)} | request["harness_arguments"]
-    results = lm_eval.simple_evaluate(model=kind, model_args=arguments, tasks=request["tasks"], task_manager=Tasks(request, arguments), **settings)
+    results = lm_eval.simple_evaluate(
+        model=kind,
+        model_args=arguments,
+        tasks=request["tasks"],
+        task_manager=Tasks(request, arguments),
+        **settings,
+    )
     with output.with_suffix(".jsonl").open("w", encoding="utf-8") as file:
         for task, samples in results.get("samples", {}).items():
             for sample in samples:
                 print(json.dumps({"task": task} | sample, default=handle_non_serializable), file=file)
-    tasks = {task: {"version": results["versions"].get(task), "num_fewshot": results["n-shot"].get(task), "documents": counts["effective"]}
-             for task, counts in results["n-samples"].items()}
-    summary = {"created": datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="milliseconds"), "harness": importlib.metadata.version("lm_eval"),
-               "job": os.environ.get("TROUPE_JOB"), "tasks": tasks, "scores": scores_of(results)}
+    tasks = {
+        task: {
+            "version": results["versions"].get(task),
+            "num_fewshot": results["n-shot"].get(task),
+            "documents": counts["effective"],
+        }
+        for task, counts in results["n-samples"].items()
+    }
+    summary = {
+        "created": datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="milliseconds"),
+        "harness": importlib.metadata.version("lm_eval"),
+        "job": os.environ.get("TROUPE_JOB"),
+        "tasks": tasks,
+        "scores": scores_of(results),
+    }
     output.with_suffix(".json").write_text(json.dumps(summary, default=handle_non_serializable))
 
 

@@ -33,9 +33,15 @@ class Cluster:
         self._directory = tempfile.TemporaryDirectory()
         self._processes: list[subprocess.Popen[bytes]] = []
         self.home = Path(self._directory.name)
-        self.environment = {name: value for name, value in os.environ.items() if name.startswith(KEPT_VARIABLES) or not name.startswith("TROUPE_")}
+        self.environment = {
+            name: value
+            for name, value in os.environ.items()
+            if name.startswith(KEPT_VARIABLES) or not name.startswith("TROUPE_")
+        }
         # The engine is a program of this interpreter's environment, which need not be activated.
-        path = os.pathsep.join([str(Path(troupe).parent), str(Path(sys.executable).parent), os.environ.get("PATH", os.defpath)])
+        path = os.pathsep.join(
+            [str(Path(troupe).parent), str(Path(sys.executable).parent), os.environ.get("PATH", os.defpath)]
+        )
         self.environment |= {"TROUPE_HOME": str(self.home), "TROUPE_PYTHON": sys.executable, "PATH": path}
 
     def __enter__(self) -> "Cluster":
@@ -53,17 +59,31 @@ class Cluster:
         """Starts a troupe command, and waits until it has printed `ready`."""
         log = self.home / f"{len(self._processes)}.log"
         with log.open("w") as output:
-            process = subprocess.Popen([self.troupe, *arguments], env=self.environment, cwd=self.home, stdout=output, stderr=output)
+            process = subprocess.Popen(
+                [self.troupe, *arguments], env=self.environment, cwd=self.home, stdout=output, stderr=output
+            )
         self._processes.append(process)
-        wait_until(lambda: process.poll() is not None or ready in log.read_text(), f"troupe {arguments[0]} to start")
+        wait_until(
+            lambda: process.poll() is not None or ready in log.read_text(), f"troupe {arguments[0]} to start"
+        )
         if ready not in log.read_text():
             raise CheckError(f"troupe {arguments[0]} did not start: {log.read_text()}")
         return process
 
     def output_of(self, *command: str) -> str:
-        done = subprocess.run(command, env=self.environment, cwd=self.home, capture_output=True, text=True, timeout=TIMEOUT_SECONDS, check=False)
+        done = subprocess.run(
+            command,
+            env=self.environment,
+            cwd=self.home,
+            capture_output=True,
+            text=True,
+            timeout=TIMEOUT_SECONDS,
+            check=False,
+        )
         if done.returncode != 0:
-            raise CheckError(f"{' '.join(command[:3])} exited with status {done.returncode}: {done.stdout[-4000:]}{done.stderr[-4000:]}")
+            raise CheckError(
+                f"{' '.join(command[:3])} exited with status {done.returncode}: {done.stdout[-4000:]}{done.stderr[-4000:]}"
+            )
         return done.stdout
 
     def run(self, *arguments: str) -> str:

@@ -25,5 +25,7 @@ def compare_losses(actual: list[float], expected: list[float], killed_after: int
     tolerance = F32_TOLERANCE if is_f32 else BF16_TOLERANCE
     for where, difference in parts.items():
         if difference > tolerance:
-            raise ValueError(f"the losses differ from PyTorch's by {difference:.2g} {where}; at most {tolerance} is expected")
+            raise ValueError(
+                f"the losses differ from PyTorch's by {difference:.2g} {where}; at most {tolerance} is expected"
+            )
     return f"losses differ by {statistics.median(differences):.1g} in the median and by {max(differences):.1g} at most"

@@ -35,7 +35,11 @@ if os.environ.get("TROUPE_RAY") == "1":
 _directory = os.path.dirname(os.path.realpath(__file__))
 if __name__ == "sitecustomize":
     _this_module = sys.modules.pop(__name__)
-    sys.path[:] = [_path for _path in sys.path if os.path.dirname(os.path.realpath(os.path.join(_path, "sitecustomize.py"))) != _directory]
+    sys.path[:] = [
+        _path
+        for _path in sys.path
+        if os.path.dirname(os.path.realpath(os.path.join(_path, "sitecustomize.py"))) != _directory
+    ]
     try:
         __import__("sitecustomize")
     except ImportError as _error:

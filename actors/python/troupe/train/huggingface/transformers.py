@@ -26,7 +26,9 @@ def _directory_of(args: Any, state: Any) -> str:
 def _require_steps(args: Any) -> None:
     """The Trainer derives its epoch from its step and the current number of ranks, so it would skip or repeat data."""
     if args.max_steps <= 0:
-        raise ValueError(f"max_steps must be > 0 if the number of ranks changes, got {args.max_steps}; a number of epochs would be miscounted")
+        raise ValueError(
+            f"max_steps must be > 0 if the number of ranks changes, got {args.max_steps}; a number of epochs would be miscounted"
+        )
 
 
 class ReportCallback(TrainerCallback):  # type: ignore[misc]
@@ -56,7 +58,12 @@ class ReportCallback(TrainerCallback):  # type: ignore[misc]
         with tempfile.TemporaryDirectory() as directory:
             os.symlink(saved, os.path.join(directory, self.CHECKPOINT_NAME))
             Checkpoint(directory).set_metadata({_RANKS_KEY: get_context().get_world_size()})
-            report(metrics, Checkpoint(directory) if get_context().get_local_rank() == 0 and os.path.isdir(saved) else None)
+            report(
+                metrics,
+                Checkpoint(directory)
+                if get_context().get_local_rank() == 0 and os.path.isdir(saved)
+                else None,
+            )
         torch.distributed.barrier()  # The next save may remove it.
 
 
@@ -74,7 +81,11 @@ class _Batches(data.IterableDataset):  # type: ignore[misc]
 def _loader_of(dataset: Any) -> Any:
     """Returns None unless the dataset is the result of iter_torch_batches(), which is already divided into batches and among the ranks."""
     iterators = sys.modules.get("troupe.data.iterator")
-    return data.DataLoader(_Batches(dataset), collate_fn=lambda batches: batches[0]) if iterators and isinstance(dataset, iterators._Repeatable) else None
+    return (
+        data.DataLoader(_Batches(dataset), collate_fn=lambda batches: batches[0])
+        if iterators and isinstance(dataset, iterators._Repeatable)
+        else None
+    )
 
 
 def prepare_trainer(trainer: Any) -> Any:
@@ -82,21 +93,44 @@ def prepare_trainer(trainer: Any) -> Any:
     base = type(trainer)
 
     def get_train_dataloader(self: Any) -> Any:
-        return loader if (loader := _loader_of(self.train_dataset)) is not None else base.get_train_dataloader(self)
+        return (
+            loader
+            if (loader := _loader_of(self.train_dataset)) is not None
+            else base.get_train_dataloader(self)
+        )
 
     def get_eval_dataloader(self: Any, eval_dataset: Any = None) -> Any:
-        dataset = self.eval_dataset if eval_dataset is None else self.eval_dataset[eval_dataset] if isinstance(eval_dataset, str) else eval_dataset
-        return loader if (loader := _loader_of(dataset)) is not None else base.get_eval_dataloader(self, eval_dataset)
+        dataset = (
+            self.eval_dataset
+            if eval_dataset is None
+            else self.eval_dataset[eval_dataset]
+            if isinstance(eval_dataset, str)
+            else eval_dataset
+        )
+        return (
+            loader
+            if (loader := _loader_of(dataset)) is not None
+            else base.get_eval_dataloader(self, eval_dataset)
+        )
 
     def train(self: Any, resume_from_checkpoint: Any = None, *args: Any, **kwargs: Any) -> Any:
         checkpoint = get_checkpoint() if resume_from_checkpoint is None else None
         if checkpoint is None:
             return base.train(self, resume_from_checkpoint, *args, **kwargs)
         with checkpoint.as_directory() as directory:
-            if Checkpoint(directory).get_metadata().get(_RANKS_KEY, ranks := get_context().get_world_size()) != ranks:
+            if (
+                Checkpoint(directory).get_metadata().get(_RANKS_KEY, ranks := get_context().get_world_size())
+                != ranks
+            ):
                 _require_steps(self.args)
             saved = os.path.join(directory, ReportCallback.CHECKPOINT_NAME)
-            return base.train(self, saved if os.path.isdir(saved) else None, *args, **kwargs)  # The loop restores its own formats.
+            return base.train(
+                self, saved if os.path.isdir(saved) else None, *args, **kwargs
+            )  # The loop restores its own formats.
 
-    trainer.__class__ = type(base.__name__, (base,), {method.__name__: method for method in (get_train_dataloader, get_eval_dataloader, train)})
+    trainer.__class__ = type(
+        base.__name__,
+        (base,),
+        {method.__name__: method for method in (get_train_dataloader, get_eval_dataloader, train)},
+    )
     return trainer

@@ -15,7 +15,9 @@ __all__ = ["LibraryModel", "Request", "load"]
 
 def load_module(file: pathlib.Path) -> Any:
     sys.path[:0] = dict.fromkeys([str(file.parent), str(pathlib.Path.cwd())])
-    name = file.stem if file.with_name("model.py").exists() else "model"  # Another script may import model.py.
+    name = (
+        file.stem if file.with_name("model.py").exists() else "model"
+    )  # Another script may import model.py.
     spec = importlib.util.spec_from_file_location(name, file)
     assert spec is not None and spec.loader is not None
     module = sys.modules[name] = importlib.util.module_from_spec(spec)

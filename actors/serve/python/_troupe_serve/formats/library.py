@@ -60,12 +60,19 @@ def succeeded(response: dict[str, Any] | Exception) -> dict[str, Any]:
 def model_parameters(parameters: dict[str, Any]) -> dict[str, Any]:
     """Drops the parameters that the clients of Triton and MLServer add for their protocol."""
     prefixes = ("triton_",) if parameters.get("sequence_id") else ("triton_", "sequence_")
-    return {key: value for key, value in parameters.items() if key not in ("content_type", "headers") and not key.startswith(prefixes)}
+    return {
+        key: value
+        for key, value in parameters.items()
+        if key not in ("content_type", "headers") and not key.startswith(prefixes)
+    }
 
 
 def is_ignored(name: str) -> bool:
     """Returns whether the key `ignore` of the deployment file matches the name."""
-    return any(fnmatch.fnmatchcase(name, pattern) for pattern in os.environ.get("TROUPE_MODEL_IGNORE", "").splitlines())
+    return any(
+        fnmatch.fnmatchcase(name, pattern)
+        for pattern in os.environ.get("TROUPE_MODEL_IGNORE", "").splitlines()
+    )
 
 
 @contextlib.contextmanager
@@ -82,7 +89,9 @@ def input_errors() -> Iterator[None]:
 def check_names(inputs: Collection[str], required: Collection[str], optional: Collection[str] = ()) -> None:
     if not set(required) <= set(inputs) <= {*required, *optional}:
         more = f" (optional: {', '.join(optional)})" if optional else ""
-        raise ValueError(f"the model takes the inputs {', '.join(required) or 'none'}{more}, got {', '.join(inputs) or 'none'}")
+        raise ValueError(
+            f"the model takes the inputs {', '.join(required) or 'none'}{more}, got {', '.join(inputs) or 'none'}"
+        )
 
 
 def widen(array: Array, datatype: str) -> Array:
@@ -101,12 +110,16 @@ def decode(name: str, array: Array, *, missing: Any = ValueError) -> Array:
         try:
             texts[index] = missing if text == MISSING_TEXT else text.decode()
         except UnicodeDecodeError as error:
-            raise ValueError(f"input {name} must contain UTF-8 text, but element {index} does not: {error}") from error
+            raise ValueError(
+                f"input {name} must contain UTF-8 text, but element {index} does not: {error}"
+            ) from error
     return texts.reshape(array.shape)
 
 
 def read_texts(inputs: dict[str, Array], name: str) -> list[str]:
     array = inputs[name]
     if array.ndim == 0 or array.shape[1:] not in ((), (1,)) or array.size == 0:
-        raise ValueError(f"input {name} must have the shape [N] or [N,1] with N >= 1, got {list(array.shape)}")
+        raise ValueError(
+            f"input {name} must have the shape [N] or [N,1] with N >= 1, got {list(array.shape)}"
+        )
     return list(decode(name, array).ravel())

@@ -67,8 +67,12 @@ class OnnxModel(LibraryModel):
     def from_documents(name: str, onnx_type: str, documents: list[Any]) -> Any:
         if match := re.fullmatch(r"seq\(tensor\((\w+)\)\)", onnx_type):
             return [results.cast(name, results.to_array(item), ELEMENT_TYPES[match[1]]) for item in documents]
-        if not all(isinstance(item, dict) for item in documents) or (onnx_type.startswith("map") and len(documents) != 1):
-            raise ValueError(f"input {name} has the type {onnx_type}, so it must contain one JSON object per map")
+        if not all(isinstance(item, dict) for item in documents) or (
+            onnx_type.startswith("map") and len(documents) != 1
+        ):
+            raise ValueError(
+                f"input {name} has the type {onnx_type}, so it must contain one JSON object per map"
+            )
         to_key: Any = int if "map(int64" in onnx_type else str
         maps = [{to_key(key): value for key, value in item.items()} for item in documents]
         return maps[0] if onnx_type.startswith("map") else maps
@@ -78,7 +82,9 @@ class OnnxModel(LibraryModel):
             return list(self.session.run(None, feed))
         # run() cannot return a type that NumPy lacks.
         wrap = self.runtime.OrtValue.ortvalue_from_numpy
-        wrapped = {name: wrap(value) if isinstance(value, np.ndarray) else value for name, value in feed.items()}
+        wrapped = {
+            name: wrap(value) if isinstance(value, np.ndarray) else value for name, value in feed.items()
+        }
         values = []
         for output, value in zip(self.outputs, self.session.run_with_ort_values(None, wrapped)):
             if element_type(output) == "BF16":

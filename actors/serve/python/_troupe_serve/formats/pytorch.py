@@ -41,9 +41,13 @@ def import_container_types(file: pathlib.Path) -> None:
     """A program that takes or returns a class, such as a ModelOutput of transformers, loads only after its import."""
     with zipfile.ZipFile(file) as archive:
         names = archive.namelist()
-        programs = [name for name in names if re.search(r"(models/[^/]+|serialized_exported_program)\.json$", name)]
+        programs = [
+            name for name in names if re.search(r"(models/[^/]+|serialized_exported_program)\.json$", name)
+        ]
         if not programs and any("aotinductor" in name for name in names):
-            sys.exit(f"{file.name} was compiled by AOTInductor; push a file of torch.export.save, or load it in a model.py")
+            sys.exit(
+                f"{file.name} was compiled by AOTInductor; push a file of torch.export.save, or load it in a model.py"
+            )
         for name in programs:
             for module in set(re.findall(r'\\"type\\": \\"([\w.]+)\.\w+\\"', archive.read(name).decode())):
                 with contextlib.suppress(ImportError):  # torch.export.load then names the missing class.
@@ -53,7 +57,12 @@ def import_container_types(file: pathlib.Path) -> None:
 def training_operators(program: Any) -> list[str]:
     """Returns the operators of the program that behave as in training."""
     found = set()
-    for node in (node for module in program.graph_module.modules() if hasattr(module, "graph") for node in module.graph.nodes):
+    for node in (
+        node
+        for module in program.graph_module.modules()
+        if hasattr(module, "graph")
+        for node in module.graph.nodes
+    ):
         if (schema := getattr(node.target, "_schema", None)) is None:
             continue
         values = {**dict(zip((argument.name for argument in schema.arguments), node.args)), **node.kwargs}
@@ -68,7 +77,9 @@ class ExportedModel(LibraryModel):
     def __init__(self, file: pathlib.Path) -> None:
         self.torch = require("torch")
         if not hasattr(self.torch, "export"):
-            sys.exit(f"{file.name} needs PyTorch 2, but {sys.executable} has {self.torch.__version__}; set `python` in the deployment file")
+            sys.exit(
+                f"{file.name} needs PyTorch 2, but {sys.executable} has {self.torch.__version__}; set `python` in the deployment file"
+            )
         import_container_types(file)
         with file.open("rb") as stream:  # The loader refuses paths that do not end in .pt2.
             program = self.torch.export.load(stream)
@@ -81,16 +92,24 @@ class ExportedModel(LibraryModel):
         examples = {node.name: node.meta.get("val") for node in program.graph.nodes}
         # An argument with a value is a constant of the program.
         self.arguments = [spec.arg for spec in signature.input_specs if spec.kind.name == "USER_INPUT"]
-        self.INPUTS = {argument.name: port(examples[argument.name]) for argument in self.arguments if not hasattr(argument, "value")}
+        self.INPUTS = {
+            argument.name: port(examples[argument.name])
+            for argument in self.arguments
+            if not hasattr(argument, "value")
+        }
         returned = [spec.arg for spec in signature.output_specs if spec.kind.name == "USER_OUTPUT"]
-        example = program.call_spec.out_spec.unflatten([one.value if hasattr(one, "value") else examples[one.name] for one in returned])
+        example = program.call_spec.out_spec.unflatten(
+            [one.value if hasattr(one, "value") else examples[one.name] for one in returned]
+        )
         self.OUTPUTS = {name: port(value) for name, value in name_outputs(example).items()}
 
     def describe(self) -> dict[str, Any]:
         if not self.training_operators:
             return {}
         operators = ", ".join(self.training_operators)
-        return {"warning": f"{self.name} runs {operators} in training mode, so its results vary; call eval() before the export"}
+        return {
+            "warning": f"{self.name} runs {operators} in training mode, so its results vary; call eval() before the export"
+        }
 
     def to_library(self, argument: Any, inputs: dict[str, Array]) -> Any:
         if hasattr(argument, "value"):
@@ -104,14 +123,18 @@ class ExportedModel(LibraryModel):
 
     def predict(self, _: Any, inputs: dict[str, Array]) -> dict[str, Any]:
         check_names(inputs, self.INPUTS)
-        args, kwargs = self.structure.unflatten([self.to_library(argument, inputs) for argument in self.arguments])
+        args, kwargs = self.structure.unflatten(
+            [self.to_library(argument, inputs) for argument in self.arguments]
+        )
         try:
             with self.torch.inference_mode(), input_errors():
                 return name_outputs(self.module(*args, **kwargs))
         except RuntimeError as error:
             for name, (datatype, _shape) in self.INPUTS.items():
                 if datatype not in (datatype_of(widen(inputs[name], datatype)), "BF16"):
-                    raise ValueError(f"input '{name}' has the datatype {datatype_of(inputs[name])}, expected {datatype}") from error
+                    raise ValueError(
+                        f"input '{name}' has the datatype {datatype_of(inputs[name])}, expected {datatype}"
+                    ) from error
             raise
 
 
@@ -131,7 +154,9 @@ class ScriptedModel:
         arguments = self.module.forward.schema.arguments[1:]
         self.required = [argument.name for argument in arguments if not argument.has_default_value()]
         self.optional = [argument.name for argument in arguments if argument.has_default_value()]
-        self.scalars = {argument.name for argument in arguments if str(argument.type) in ("int", "float", "bool")}
+        self.scalars = {
+            argument.name for argument in arguments if str(argument.type) in ("int", "float", "bool")
+        }
 
     def predict(self, _: Any, inputs: dict[str, Array]) -> dict[str, Any]:
         check_names(inputs, self.required, self.optional)

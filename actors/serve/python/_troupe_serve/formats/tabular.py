@@ -26,7 +26,9 @@ def steps_of(estimator: Any) -> list[Any]:
     if isinstance(union := getattr(estimator, "transformer_list", None), (list, tuple)):
         return steps_of(union[0][1])
     if isinstance(steps := getattr(estimator, "steps", None), (list, tuple)):
-        return [inner for _, step in steps if step not in (None, "passthrough") for inner in steps_of(step)] or [estimator]
+        return [
+            inner for _, step in steps if step not in (None, "passthrough") for inner in steps_of(step)
+        ] or [estimator]
     return [estimator]
 
 
@@ -37,11 +39,15 @@ def reads_documents(estimator: Any) -> bool:
 def selected_columns(selected: Any, columns: list[str]) -> list[str]:
     """Takes a selection of a ColumnTransformer. Returns nothing for one that it cannot resolve."""
     keys = [selected] if isinstance(selected, (str, int)) else selected
-    if callable(keys) or (isinstance(keys, slice) and any(isinstance(end, str) for end in (keys.start, keys.stop))):
+    if callable(keys) or (
+        isinstance(keys, slice) and any(isinstance(end, str) for end in (keys.start, keys.stop))
+    ):
         return []
     if not isinstance(keys, slice) and all(isinstance(key, str) for key in keys):
         return list(keys)
-    return [str(name) for name in np.array(columns, object)[keys if isinstance(keys, slice) else np.asarray(keys)]]
+    return [
+        str(name) for name in np.array(columns, object)[keys if isinstance(keys, slice) else np.asarray(keys)]
+    ]
 
 
 def column_kinds(estimator: Any, columns: list[str]) -> Kinds:
@@ -79,7 +85,9 @@ class TableModel(LibraryModel):
         """Without names, the keys of `kinds` are the indices of the columns."""
         self.columns, self.datatype, self.kinds = columns, datatype, kinds
         matrix = {"input": ("BYTES" if "text" in kinds.values() else datatype, [-1, width])}
-        self.INPUTS = {name: ("BYTES" if kinds.get(name) == "text" else datatype, [-1]) for name in columns} or matrix
+        self.INPUTS = {
+            name: ("BYTES" if kinds.get(name) == "text" else datatype, [-1]) for name in columns
+        } or matrix
 
     def to_library(self, name: str, array: Array) -> Array:
         return decode(name, array, missing=np.nan) if array.dtype.kind == "O" else widen(array, self.datatype)
@@ -103,13 +111,18 @@ class TableModel(LibraryModel):
                     column[:] = self.to_column(str(index), column)
                 return matrix
             if matrix.ndim != 2 or matrix.shape[1] != len(self.columns):
-                raise ValueError(f"input must have the shape [-1,{len(self.columns)}], got {list(matrix.shape)}")
+                raise ValueError(
+                    f"input must have the shape [-1,{len(self.columns)}], got {list(matrix.shape)}"
+                )
             return {name: self.to_column(name, column) for name, column in zip(self.columns, matrix.T)}
         check_names(inputs, self.columns)
         for name, array in inputs.items():
             if array.ndim == 0 or array.shape[1:] not in ((), (1,)):
                 raise ValueError(f"column {name} must have the shape [-1] or [-1,1], got {list(array.shape)}")
-        return {name: self.to_column(name, self.to_library(name, inputs[name].reshape(-1))) for name in self.columns}
+        return {
+            name: self.to_column(name, self.to_library(name, inputs[name].reshape(-1)))
+            for name in self.columns
+        }
 
 
 def as_table(columns: dict[str, Array]) -> Any:
@@ -120,14 +133,18 @@ def as_table(columns: dict[str, Array]) -> Any:
 
 
 def categorical_columns(booster: Any) -> set[str]:
-    return {name for name, kind in zip(booster.feature_names or [], booster.feature_types or []) if kind == "c"}
+    return {
+        name for name, kind in zip(booster.feature_names or [], booster.feature_types or []) if kind == "c"
+    }
 
 
 @functools.cache
 def encodings_of(booster: Any) -> dict[str, Any]:
     """Returns the stored categories of each column: integers, or the bytes of strings with their offsets."""
     trees = json.loads(booster.save_raw("json"))["learner"]["gradient_booster"]
-    return dict(zip(booster.feature_names, trees.get("gbtree", trees)["model"].get("cats", {}).get("enc", [])))
+    return dict(
+        zip(booster.feature_names, trees.get("gbtree", trees)["model"].get("cats", {}).get("enc", []))
+    )
 
 
 def first_category(booster: Any, name: str) -> Any:
@@ -153,7 +170,9 @@ def with_categories(table: Any, booster: Any) -> Any:
         return table
     pandas = require("pandas")
     if not hasattr(booster, "get_categories") or booster.get_categories().empty():
-        raise ValueError("the model does not store its categories; save it with XGBoost 3.1 or later, or encode them in a model.py")
+        raise ValueError(
+            "the model does not store its categories; save it with XGBoost 3.1 or later, or encode them in a model.py"
+        )
     for name in names:
         column = table[name]
         if column.isna().all():  # XGBoost rejects a column without any category.
@@ -174,11 +193,19 @@ class Estimator(TableModel):
         steps = steps_of(estimator)
         self.booster = steps[-1].get_booster() if hasattr(steps[-1], "get_booster") else None
         columns = [str(name) for name in getattr(estimator, "feature_names_in_", [])]
-        width = estimator.num_feature() if hasattr(estimator, "num_feature") else getattr(estimator, "n_features_in_", -1)
-        super().__init__(columns, width, "FP64", column_kinds(estimator, columns or [str(index) for index in range(width)]))
+        width = (
+            estimator.num_feature()
+            if hasattr(estimator, "num_feature")
+            else getattr(estimator, "n_features_in_", -1)
+        )
+        super().__init__(
+            columns, width, "FP64", column_kinds(estimator, columns or [str(index) for index in range(width)])
+        )
         if reads_documents(estimator):
             if (source := getattr(steps[0], "input", "content")) != "content":
-                sys.exit(f"the vectorizer's input must be 'content', because clients send texts, got '{source}'")
+                sys.exit(
+                    f"the vectorizer's input must be 'content', because clients send texts, got '{source}'"
+                )
             self.INPUTS = {"input": ("BYTES", [-1])}
 
     def read_inputs(self, inputs: dict[str, Array]) -> Any:
@@ -192,14 +219,19 @@ class Estimator(TableModel):
     def probabilities(self, table: Any) -> dict[str, Any]:
         if not hasattr(self.estimator, "predict_proba"):
             return {}
-        matrices = self.estimator.predict_proba(table)  # A classifier with several targets returns a list of them.
+        matrices = self.estimator.predict_proba(
+            table
+        )  # A classifier with several targets returns a list of them.
         is_ragged = isinstance(matrices, list) and len({np.shape(matrix) for matrix in matrices}) > 1
         return {"probabilities": dict(enumerate(matrices)) if is_ragged else matrices}
 
     def predict(self, _: Any, inputs: dict[str, Array]) -> dict[str, Any]:
         table = self.read_inputs(inputs)
         try:
-            return {"output": (getattr(self.estimator, "predict", None) or self.estimator.transform)(table), **self.probabilities(table)}
+            return {
+                "output": (getattr(self.estimator, "predict", None) or self.estimator.transform)(table),
+                **self.probabilities(table),
+            }
         except TypeError as error:  # For example, numbers in a column of strings.
             raise ValueError(str(error)) from error
 
@@ -207,14 +239,20 @@ class Estimator(TableModel):
 class Booster(TableModel):
     def __init__(self, booster: Any) -> None:
         self.booster = booster
-        super().__init__(list(booster.feature_names or []), booster.num_features(), "FP32", booster_kinds(booster))
+        super().__init__(
+            list(booster.feature_names or []), booster.num_features(), "FP32", booster_kinds(booster)
+        )
 
     def predict(self, _: Any, inputs: dict[str, Array]) -> dict[str, Any]:
         table = self.read_table(inputs)
         if isinstance(table, dict):
             table = with_categories(as_table(table), self.booster)
-        elif table.ndim != 2 or table.shape[1] != self.booster.num_features():  # XGBoost would fill in missing columns.
-            raise ValueError(f"input must have the shape [-1,{self.booster.num_features()}], got {list(table.shape)}")
+        elif (
+            table.ndim != 2 or table.shape[1] != self.booster.num_features()
+        ):  # XGBoost would fill in missing columns.
+            raise ValueError(
+                f"input must have the shape [-1,{self.booster.num_features()}], got {list(table.shape)}"
+            )
         options = {"feature_names": self.booster.feature_names, "enable_categorical": True}
         if isinstance(table, np.ndarray):
             options["feature_types"] = self.booster.feature_types
@@ -244,10 +282,14 @@ def load_pickle(file: pathlib.Path) -> TableModel:
     if type(model).__module__.startswith("xgboost") and type(model).__name__ == "Booster":
         return Booster(model)
     if not hasattr(model, "predict") and not hasattr(model, "transform"):
-        sys.exit(f"{file.name} contains a {type(model).__name__}, which has neither predict() nor transform(); load it in a model.py")
+        sys.exit(
+            f"{file.name} contains a {type(model).__name__}, which has neither predict() nor transform(); load it in a model.py"
+        )
     # LightGBM would take the values of such a column for the codes of its categories.
     if getattr(getattr(model, "booster_", model), "pandas_categorical", None):
-        sys.exit(f"{file.name} is a LightGBM model with categorical columns; build its data frame in a model.py")
+        sys.exit(
+            f"{file.name} is a LightGBM model with categorical columns; build its data frame in a model.py"
+        )
     return Estimator(model)
 
 

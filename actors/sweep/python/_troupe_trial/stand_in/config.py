@@ -25,7 +25,11 @@ def parse_config(params: Any, exclude: Any = None, include: Any = None) -> dict[
         params = params.flag_values_dict()
     elif not isinstance(params, Mapping):
         params = vars(params)
-    return {name: value for name, value in params.items() if name not in (exclude or ()) and (not include or name in include)}
+    return {
+        name: value
+        for name, value in params.items()
+        if name not in (exclude or ()) and (not include or name in include)
+    }
 
 
 def _plain(value: Any) -> Any:
@@ -67,7 +71,9 @@ class Config(Dict[str, Any]):
         try:
             return self[name]
         except KeyError:
-            raise AttributeError(f"the sweep has no parameter {name}, and wandb.init() sets no default") from None
+            raise AttributeError(
+                f"the sweep has no parameter {name}, and wandb.init() sets no default"
+            ) from None
 
     def __setitem__(self, name: str, value: Any) -> None:
         name = name.strip("-")

@@ -31,7 +31,11 @@ def _scalar(text: str) -> Any:
         return text[1:-1].replace("''", "'")
     if re.fullmatch(rf"\[\s*({_TOKEN}\s*(,\s*{_TOKEN}\s*)*)?\]", text):
         return [_scalar(item) for item in re.findall(rf"\s*({_TOKEN})\s*[,\]]", text[1:]) if item.strip()]
-    if not text or re.match(r"[\[{'&*!|>]|[-+]?(0[\dxb]|\d+:\d|\.(inf|nan))", text, re.IGNORECASE) or ": " in text:
+    if (
+        not text
+        or re.match(r"[\[{'&*!|>]|[-+]?(0[\dxb]|\d+:\d|\.(inf|nan))", text, re.IGNORECASE)
+        or ": " in text
+    ):
         raise ValueError(text)
     return text
 
@@ -41,7 +45,9 @@ def _parse_simple_form(path: str, text: str) -> dict[str, Any]:
     entries: dict[str, Any] = {}
     name = None
     for number, line in enumerate(text.splitlines(), 1):
-        line = re.sub(r"""("(?:\\.|[^"\\])*"|'[^']*')|(?:^|\s)#.*""", lambda match: match[1] or "", line).rstrip()
+        line = re.sub(
+            r"""("(?:\\.|[^"\\])*"|'[^']*')|(?:^|\s)#.*""", lambda match: match[1] or "", line
+        ).rstrip()
         try:
             if line in ("", "---") or re.match(r"wandb_version:|\s+desc:\s*([^|>\s]|$)", line):
                 continue
@@ -52,7 +58,9 @@ def _parse_simple_form(path: str, text: str) -> dict[str, Any]:
             else:
                 raise ValueError(line)
         except ValueError:
-            raise ConfigError(f"{path}:{number}: reading this line requires PyYAML; install it or wandb") from None
+            raise ConfigError(
+                f"{path}:{number}: reading this line requires PyYAML; install it or wandb"
+            ) from None
     return entries
 
 

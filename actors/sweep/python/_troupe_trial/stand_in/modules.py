@@ -99,7 +99,11 @@ def distribution() -> Any:
 
     class StandIn(metadata.Distribution):
         def read_text(self, filename: str) -> str | None:
-            return f"Metadata-Version: 2.1\nName: wandb\nVersion: {VERSION}\n" if filename == "METADATA" else None
+            return (
+                f"Metadata-Version: 2.1\nName: wandb\nVersion: {VERSION}\n"
+                if filename == "METADATA"
+                else None
+            )
 
         def locate_file(self, path: Any) -> Any:
             return path

@@ -22,7 +22,9 @@ class Run:
     def __init__(self, config: Config, summary: Summary, options: Mapping[str, Any]) -> None:
         self.config = config
         self.summary = summary
-        self.id = os.environ.get("WANDB_RUN_ID") or generate_id()  # In a sweep, W&B ignores the script's ID and entity.
+        self.id = (
+            os.environ.get("WANDB_RUN_ID") or generate_id()
+        )  # In a sweep, W&B ignores the script's ID and entity.
         self.entity = os.environ.get("WANDB_ENTITY", "")
         self.project = os.environ.get("WANDB_PROJECT") or options.get("project") or "uncategorized"
         self.name = options.get("name") or os.environ.get("WANDB_NAME") or trial.RUN_NAME
@@ -44,7 +46,9 @@ class Run:
         self.sweep_url = None
         self._attach_id = None
 
-    def log(self, data: Mapping[str, Any], step: int | None = None, commit: bool | None = None, **_kwargs: Any) -> None:
+    def log(
+        self, data: Mapping[str, Any], step: int | None = None, commit: bool | None = None, **_kwargs: Any
+    ) -> None:
         if not isinstance(data, Mapping):
             raise TypeError(f"wandb.log() takes a dictionary, got {type(data).__name__}")
         self.summary._log(data, step, run=self)

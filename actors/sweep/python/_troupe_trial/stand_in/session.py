@@ -30,7 +30,9 @@ class Session:
         return wandb_reports.start(lambda: self._start(**options), options.get("id"))
 
     def _start(self, config: Any = None, reinit: Any = None, **options: Any) -> Run:
-        defaults = parse_config(config, options.get("config_exclude_keys"), options.get("config_include_keys"))
+        defaults = parse_config(
+            config, options.get("config_exclude_keys"), options.get("config_include_keys")
+        )
         active: Run | None = self._module.run
         if active is not None and reinit not in (True, "finish_previous", "create_new"):
             active.config.setdefaults(defaults)
@@ -50,7 +52,9 @@ class Session:
     def attach(self, *_args: Any, **_kwargs: Any) -> Run:
         return self.init()
 
-    def log(self, data: Mapping[str, Any], step: int | None = None, commit: bool | None = None, **_kwargs: Any) -> None:
+    def log(
+        self, data: Mapping[str, Any], step: int | None = None, commit: bool | None = None, **_kwargs: Any
+    ) -> None:
         if self._module.run is None:
             self._summary._log(data, step)
         else:

@@ -35,7 +35,9 @@ class Summary(Dict[str, Any]):
         self._store(values)
         wandb_reports.summarized({f"{self._prefix}{name}": value for name, value in values.items()})
 
-    def _log(self, data: Mapping[str, Any], step: int | None = None, *_args: Any, run: Any = None, **_kwargs: Any) -> None:
+    def _log(
+        self, data: Mapping[str, Any], step: int | None = None, *_args: Any, run: Any = None, **_kwargs: Any
+    ) -> None:
         self._store(data)
         wandb_reports.logged(data, step, run)
 

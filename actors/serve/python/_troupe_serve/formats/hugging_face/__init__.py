@@ -26,11 +26,20 @@ def check_own_code(directory: pathlib.Path) -> None:
 def load_modules(directory: pathlib.Path) -> LibraryModel:
     for module in (modules := read_json(directory / "modules.json")):
         check_own_code(directory / module["path"])
-    shared, has_library = read_json(directory / "config_sentence_transformers.json"), importlib.util.find_spec("sentence_transformers")
+    shared, has_library = (
+        read_json(directory / "config_sentence_transformers.json"),
+        importlib.util.find_spec("sentence_transformers"),
+    )
     kind = shared.get("model_type", "SentenceTransformer")
     if kind == "CrossEncoder":
-        is_plain = [module["path"] for module in modules] == [""] and is_plain_transformer(read_json(directory / "sentence_bert_config.json"))
-        return PairScorer(directory) if has_library or not is_plain or shared.get("default_prompt_name") else load_architecture(directory)
+        is_plain = [module["path"] for module in modules] == [""] and is_plain_transformer(
+            read_json(directory / "sentence_bert_config.json")
+        )
+        return (
+            PairScorer(directory)
+            if has_library or not is_plain or shared.get("default_prompt_name")
+            else load_architecture(directory)
+        )
     if kind not in ("SentenceTransformer", "SparseEncoder"):
         sys.exit(f"config_sentence_transformers.json has the model_type {kind}, which needs a model.py")
     return SentenceEncoder(directory, kind) if has_library or kind == "SparseEncoder" else Encoder(directory)
@@ -38,7 +47,9 @@ def load_modules(directory: pathlib.Path) -> LibraryModel:
 
 def load_pipeline(directory: pathlib.Path, task: str) -> LibraryModel:
     if others := sorted(set(deployment_settings()) - {"task"}):
-        sys.exit(f"{', '.join(others)} in the deployment file does not apply to the task {task}; pass parameters in each request")
+        sys.exit(
+            f"{', '.join(others)} in the deployment file does not apply to the task {task}; pass parameters in each request"
+        )
     return Pipeline(directory, task)
 
 
@@ -64,7 +75,9 @@ def load_architecture(directory: pathlib.Path) -> LibraryModel:
         # A model that predicts masked tokens gives embeddings, unless the deployment names its task.
         if (found := find_task(directory, architecture)) and (task or found != "fill-mask"):
             return load_pipeline(directory, task or found)
-        is_encoder = architecture.endswith(("Model", *PRETRAINING_HEADS)) and not architecture.endswith("LMHeadModel")
+        is_encoder = architecture.endswith(("Model", *PRETRAINING_HEADS)) and not architecture.endswith(
+            "LMHeadModel"
+        )
         if is_encoder and not config.get("is_encoder_decoder"):
             return Encoder(directory)
     sys.exit(

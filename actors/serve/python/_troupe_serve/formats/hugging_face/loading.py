@@ -47,9 +47,13 @@ def check_weights(model: Any, report: dict[str, Any]) -> None:
     """transformers fills missing weights with random numbers, and skips those that it does not know."""
     name = type(model).__name__
     is_encoder = model.base_model is model
-    if missing := sorted(key for key in report["missing_keys"] if not (is_encoder and OPTIONAL_WEIGHT.search(key))):
+    if missing := sorted(
+        key for key in report["missing_keys"] if not (is_encoder and OPTIONAL_WEIGHT.search(key))
+    ):
         sys.exit(f"the weights of {name} lack {len(missing)} tensors, such as {missing[0]}")
-    unused = sorted(key for key in report["unexpected_keys"] if not OPTIONAL_WEIGHT.search(key) and not is_ignored(key))
+    unused = sorted(
+        key for key in report["unexpected_keys"] if not OPTIONAL_WEIGHT.search(key) and not is_ignored(key)
+    )
     heads = pretraining_modules(model) if unused else set()
     if name.endswith("ForMaskedLM"):  # BERT was also trained to predict the next sentence.
         unused = [key for key in unused if not key.startswith("cls.seq_relationship.")]

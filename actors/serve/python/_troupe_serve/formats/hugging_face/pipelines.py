@@ -37,13 +37,20 @@ TASKS: dict[str, tuple[str, list[str]]] = {
     "text-to-audio": ("text", ["TEXT_TO_WAVEFORM"]),
     "image-classification": ("image", ["IMAGE_CLASSIFICATION"]),
     "object-detection": ("image", ["OBJECT_DETECTION"]),
-    "image-segmentation": ("image", ["IMAGE_SEGMENTATION", "SEMANTIC_SEGMENTATION", "UNIVERSAL_SEGMENTATION"]),
+    "image-segmentation": (
+        "image",
+        ["IMAGE_SEGMENTATION", "SEMANTIC_SEGMENTATION", "UNIVERSAL_SEGMENTATION"],
+    ),
     "depth-estimation": ("image", ["DEPTH_ESTIMATION"]),
     "zero-shot-image-classification": ("image", ["ZERO_SHOT_IMAGE_CLASSIFICATION"]),
     "zero-shot-object-detection": ("image", ["ZERO_SHOT_OBJECT_DETECTION"]),
     "image-feature-extraction": ("image", []),
 }
-ALIASES = {"ner": "token-classification", "sentiment-analysis": "text-classification", "text-to-speech": "text-to-audio"}
+ALIASES = {
+    "ner": "token-classification",
+    "sentiment-analysis": "text-classification",
+    "text-to-speech": "text-to-audio",
+}
 # Other arguments of the pipelines would let a client read files, fetch addresses or run code.
 PARAMETERS = {
     "top_k", "threshold", "mask_threshold", "overlap_mask_area_threshold", "subtask", "function_to_apply", "truncation", "pool",
@@ -75,7 +82,11 @@ def tasks_of(architecture: str) -> list[str]:
 def find_task(directory: pathlib.Path, architecture: str) -> str | None:
     """The model card chooses among the tasks of a class."""
     card = directory / "README.md"
-    header = re.match(r"---\s*\n(.*?)\n---", card.read_text(errors="replace"), re.DOTALL) if card.exists() else None
+    header = (
+        re.match(r"---\s*\n(.*?)\n---", card.read_text(errors="replace"), re.DOTALL)
+        if card.exists()
+        else None
+    )
     tag = re.search(r"^pipeline_tag:\s*[\"']?([\w-]+)", header[1], re.MULTILINE) if header else None
     tasks = tasks_of(architecture)
     return tag[1] if tag and kind_of(tag[1]) in tasks else next(iter(tasks), None)
@@ -128,9 +139,15 @@ class Pipeline(BatchModel):
         elif classes == ["SEQ_TO_SEQ_CAUSAL_LM"]:
             self.pipeline = TextToText(directory, task)
         else:
-            processor = {"tokenizer" if self.input == "text" else "image_processor": str(directory)} if model else {}
-            self.pipeline = require("transformers").pipeline(self.task, model=model or str(directory), trust_remote_code=False, **processor)
-        self.INPUTS = dict.fromkeys(("question", "context") if self.input == "question" else (self.input,), ("BYTES", [-1]))
+            processor = (
+                {"tokenizer" if self.input == "text" else "image_processor": str(directory)} if model else {}
+            )
+            self.pipeline = require("transformers").pipeline(
+                self.task, model=model or str(directory), trust_remote_code=False, **processor
+            )
+        self.INPUTS = dict.fromkeys(
+            ("question", "context") if self.input == "question" else (self.input,), ("BYTES", [-1])
+        )
         self.OUTPUTS = {"output": ("BYTES", [-1])}
 
     def describe(self) -> dict[str, Any]:
@@ -165,22 +182,37 @@ class Pipeline(BatchModel):
         if self.input == "question":
             questions, contexts = read_texts(inputs, "question"), read_texts(inputs, "context")
             if len(questions) != len(contexts):
-                raise ValueError(f"context must have {len(questions)} elements, as question has, got {len(contexts)}")
-            return [{"question": question, "context": context} for question, context in zip(questions, contexts)]
+                raise ValueError(
+                    f"context must have {len(questions)} elements, as question has, got {len(contexts)}"
+                )
+            return [
+                {"question": question, "context": context} for question, context in zip(questions, contexts)
+            ]
         if self.input == "audio" and inputs["audio"].dtype.kind == "f":
             return list(np.atleast_2d(inputs["audio"]).astype("float32"))
         if self.input != "text" and inputs[self.input].dtype.kind != "O":
-            raise ValueError(f"input {self.input} must have the datatype BYTES, with one file in each element")
+            raise ValueError(
+                f"input {self.input} must have the datatype BYTES, with one file in each element"
+            )
         return read_texts(inputs, "text") if self.input == "text" else list(inputs[self.input].ravel())
 
     def predict_batch(self, requests: list[Request]) -> list[dict[str, Any]]:
-        return [{"output": results.json_elements([self.run(item, parameters) for item in self.read_items(inputs)])} for inputs, parameters in requests]
+        return [
+            {
+                "output": results.json_elements(
+                    [self.run(item, parameters) for item in self.read_items(inputs)]
+                )
+            }
+            for inputs, parameters in requests
+        ]
 
     def read_json_item(self, item: Any) -> Any:
         if self.input == "question":
             if isinstance(item, dict) and all(isinstance(item.get(name), str) for name in self.INPUTS):
                 return item
-            raise ValueError(f"inputs must be an object with the strings question and context, got {json.dumps(item)[:100]}")
+            raise ValueError(
+                f"inputs must be an object with the strings question and context, got {json.dumps(item)[:100]}"
+            )
         if not isinstance(item, str):
             raise ValueError(f"inputs must be a string or an array of strings, got {json.dumps(item)[:100]}")
         try:
@@ -190,7 +222,9 @@ class Pipeline(BatchModel):
 
     def handle(self, _: Any, request: dict[str, Any]) -> Any:
         if (request["method"], request["path"]) != ("POST", "/"):
-            return {"error": "no such route; send a POST request with `inputs` to the model's own address"}, 404
+            return {
+                "error": "no such route; send a POST request with `inputs` to the model's own address"
+            }, 404
         if self.input in ("image", "audio") and not request["body"].lstrip().startswith(b"{"):
             return self.run(request["body"], {})
         body = read_object(request["body"])

@@ -100,15 +100,22 @@ class RowModel(BatchModel):
         requests = [dict.fromkeys(self.INPUTS, np.array([text.encode()], object)) for text in PROBES]
         rows = [row for inputs in requests for row in self.read_rows(inputs, options) or []]
         alone = [self.compute([row], options)[0] for row in rows]
-        rounding = 2e-4 if dtype in (self.torch.float32, self.torch.float64) else 4 * self.torch.finfo(dtype).eps
+        rounding = (
+            2e-4 if dtype in (self.torch.float32, self.torch.float64) else 4 * self.torch.finfo(dtype).eps
+        )
         try:
             pairs = zip(alone, self.compute(rows, options))
-            self.pads = all(a.shape == b.shape and np.abs(a - b).max() <= rounding * np.abs(a).max() + 1e-6 for a, b in pairs)
+            self.pads = all(
+                a.shape == b.shape and np.abs(a - b).max() <= rounding * np.abs(a).max() + 1e-6
+                for a, b in pairs
+            )
         except ValueError:
             self.pads = False
 
     def describe(self) -> dict[str, Any]:
-        return {} if self.pads else {"unbatched": "the model gives other results for a text when it is padded"}
+        return (
+            {} if self.pads else {"unbatched": "the model gives other results for a text when it is padded"}
+        )
 
     def handle(self, _: Any, request: dict[str, Any]) -> Any:
         return text_routes.answer(self, request)
@@ -116,14 +123,22 @@ class RowModel(BatchModel):
     def read_options(self, parameters: Options) -> Options:
         given = model_parameters(parameters)
         if unknown := set(given) - set(self.PARAMETERS):
-            raise ValueError(f"unknown parameter {', '.join(sorted(unknown))}; this model takes {', '.join(self.PARAMETERS)}")
+            raise ValueError(
+                f"unknown parameter {', '.join(sorted(unknown))}; this model takes {', '.join(self.PARAMETERS)}"
+            )
         for key, value in given.items():
             kind = PARAMETER_TYPES[key]
-            if (kind is bool and value not in (0, 1)) or (kind is not bool and (type(value) is not kind or (isinstance(value, int) and value < 1))):
+            if (kind is bool and value not in (0, 1)) or (
+                kind is not bool and (type(value) is not kind or (isinstance(value, int) and value < 1))
+            ):
                 allowed = {bool: "true or false", int: "a positive integer", str: "a string"}[kind]
                 raise ValueError(f"the parameter {key} must be {allowed}, got {json.dumps(value)[:100]}")
         has_prompt = "prompt" in given or "prompt_name" in given
-        defaults = {key: value for key, value in self.settings.items() if not (has_prompt and key.startswith("prompt"))}
+        defaults = {
+            key: value
+            for key, value in self.settings.items()
+            if not (has_prompt and key.startswith("prompt"))
+        }
         options = {"truncation": self.TRUNCATES, **defaults, **given}
         return {**options, "max_length": min(options.get("max_length", sys.maxsize), self.max_length)}
 
@@ -132,10 +147,17 @@ class RowModel(BatchModel):
         check_names(inputs, ["text"], ["text_pair"])
         texts = [read_texts(inputs, name) for name in ("text", "text_pair") if name in inputs]
         if len(texts[0]) != len(texts[-1]):
-            raise ValueError(f"text_pair must have {len(texts[0])} elements, as text has, got {len(texts[-1])}")
+            raise ValueError(
+                f"text_pair must have {len(texts[0])} elements, as text has, got {len(texts[-1])}"
+            )
         if (limit := options.get("max_pair_length")) and len(texts) == 2:
-            spans = self.tokenizer(texts[1], add_special_tokens=False, return_offsets_mapping=True)["offset_mapping"]
-            texts[1] = [text if len(span) <= limit else text[: span[limit - 1][1]] for text, span in zip(texts[1], spans)]
+            spans = self.tokenizer(texts[1], add_special_tokens=False, return_offsets_mapping=True)[
+                "offset_mapping"
+            ]
+            texts[1] = [
+                text if len(span) <= limit else text[: span[limit - 1][1]]
+                for text, span in zip(texts[1], spans)
+            ]
         return texts
 
     @staticmethod
@@ -155,7 +177,9 @@ class RowModel(BatchModel):
         rows_of = [self.read_rows(request.inputs, options) for request in requests]
         rows = [row for some in rows_of for row in some or []]
         results: list[Array] = [None] * len(rows)
-        for group in group_by_length(rows, CALL_COST[self.device], MAX_GROUP_TOKENS[self.device] if self.pads else 0):
+        for group in group_by_length(
+            rows, CALL_COST[self.device], MAX_GROUP_TOKENS[self.device] if self.pads else 0
+        ):
             for index, result in zip(group, self.compute([rows[index] for index in group], options)):
                 results[index] = result
         remaining, responses = iter(results), []
@@ -163,8 +187,14 @@ class RowModel(BatchModel):
             if some is None:
                 responses.append(self.predict_tensors(request.inputs, options))
                 continue
-            counts = {"token_count": np.array([row.tokens for row in some], "int64")} if options.get("count_tokens") else {}
-            responses.append({**self.respond(some, list(itertools.islice(remaining, len(some))), options), **counts})
+            counts = (
+                {"token_count": np.array([row.tokens for row in some], "int64")}
+                if options.get("count_tokens")
+                else {}
+            )
+            responses.append(
+                {**self.respond(some, list(itertools.islice(remaining, len(some))), options), **counts}
+            )
         return responses
 
     def predict_batch(self, requests: list[Request]) -> list[dict[str, Any]]:
@@ -177,7 +207,9 @@ class EmbeddingModel(RowModel):
     SETTINGS: tuple[str, ...] = ("dimensions",)
     TRUNCATES = True
 
-    def declare_embeddings(self, width: int, prompts: dict[str, str], default_prompt_name: str | None) -> None:
+    def declare_embeddings(
+        self, width: int, prompts: dict[str, str], default_prompt_name: str | None
+    ) -> None:
         self.prompts, self.default_prompt_name = prompts, default_prompt_name
         self.dimensions = self.settings.get("dimensions", width)
         if self.dimensions > width:
@@ -186,13 +218,17 @@ class EmbeddingModel(RowModel):
 
     def prompt_of(self, options: Options) -> str | None:
         if (kind := options.get("input_type")) and any(self.prompts.values()):
-            if found := [self.prompts[name] for name in (kind, *PROMPT_NAMES.get(kind, ())) if name in self.prompts]:
+            if found := [
+                self.prompts[name] for name in (kind, *PROMPT_NAMES.get(kind, ())) if name in self.prompts
+            ]:
                 return next(filter(None, found), "")
         name = options.get("prompt_name", self.default_prompt_name)
         if "prompt" in options or name is None:
             return options.get("prompt")
         if name not in self.prompts:
-            raise ValueError(f"prompt_name must be one of the model's prompts ({', '.join(self.prompts) or 'none'}), got {name}")
+            raise ValueError(
+                f"prompt_name must be one of the model's prompts ({', '.join(self.prompts) or 'none'}), got {name}"
+            )
         return self.prompts[name]
 
     def respond(self, rows: list[Row], results: list[Array], options: Options) -> dict[str, Any]:
@@ -202,7 +238,9 @@ class EmbeddingModel(RowModel):
         return {"embedding": shorten(embeddings, self.dimensions)}
 
 
-def classify(logits: Any, config: Any, relevance: Callable[[Any], Any] | None, lists_labels: bool = False) -> dict[str, Any]:
+def classify(
+    logits: Any, config: Any, relevance: Callable[[Any], Any] | None, lists_labels: bool = False
+) -> dict[str, Any]:
     """The scores are those of the text-classification and image-classification pipelines."""
     problem = getattr(config, "problem_type", None)
     if problem == "regression":
@@ -212,7 +250,12 @@ def classify(logits: Any, config: Any, relevance: Callable[[Any], Any] | None, l
     else:
         scores = logits.softmax(-1)
     best, indices = scores.max(-1)
-    outputs = {"logits": logits, "scores": scores, "label": [config.id2label[index] for index in indices.tolist()], "score": best}
+    outputs = {
+        "logits": logits,
+        "scores": scores,
+        "label": [config.id2label[index] for index in indices.tolist()],
+        "score": best,
+    }
     if lists_labels:
         outputs["labels"] = [[config.id2label[index] for index in range(scores.shape[1])]] * len(scores)
     return {**outputs, "relevance": relevance(logits)} if relevance else outputs

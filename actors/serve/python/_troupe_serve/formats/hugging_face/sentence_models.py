@@ -17,10 +17,15 @@ from .rows import PROBES, EmbeddingModel, Options, Row, RowModel, classifier_por
 
 class SentenceModel(RowModel):
     def load_library(self, directory: pathlib.Path, class_name: str) -> None:
-        self.model = getattr(require("sentence_transformers", "sentence-transformers"), class_name)(str(directory))
+        self.model = getattr(require("sentence_transformers", "sentence-transformers"), class_name)(
+            str(directory)
+        )
         self.tokenizer, self.own_max_length = self.model.tokenizer, self.model.max_seq_length
         self.max_length = int(min(self.model.max_seq_length or sys.maxsize, sys.maxsize))
-        self.dtype = next((weight.dtype for weight in self.model.parameters() if weight.is_floating_point()), self.torch.float32)
+        self.dtype = next(
+            (weight.dtype for weight in self.model.parameters() if weight.is_floating_point()),
+            self.torch.float32,
+        )
 
     def apply_max_length(self, options: Options) -> None:
         wanted = options["max_length"] if options["max_length"] < self.max_length else self.own_max_length
@@ -29,7 +34,9 @@ class SentenceModel(RowModel):
 
     def predict_tensors(self, inputs: dict[str, Array], options: Options) -> dict[str, Any]:
         check_names(inputs, ["input_ids"], ["attention_mask", "token_type_ids", "position_ids"])
-        tensors = {name: to_tensor(self.torch, name, array, self.model.device) for name, array in inputs.items()}
+        tensors = {
+            name: to_tensor(self.torch, name, array, self.model.device) for name, array in inputs.items()
+        }
         with self.torch.inference_mode(), input_errors():
             return name_outputs(self.model[0].auto_model(**tensors))
 
@@ -40,7 +47,9 @@ class SentenceEncoder(SentenceModel, EmbeddingModel):
     def __init__(self, directory: pathlib.Path, class_name: str) -> None:
         super().__init__()
         if "pooling" in self.settings:
-            sys.exit("pooling must not be set in the deployment file, because the model's modules.json sets it")
+            sys.exit(
+                "pooling must not be set in the deployment file, because the model's modules.json sets it"
+            )
         self.load_library(directory, class_name)
         modes = [getattr(module, "pooling_mode", None) for module in self.model]
         self.pooling = "splade" if class_name == "SparseEncoder" else next(filter(None, modes), "mean")
@@ -54,12 +63,21 @@ class SentenceEncoder(SentenceModel, EmbeddingModel):
             return None
         check_names(inputs, ["text"])
         prompt = self.prompt_of(options) or ""
-        return [Row(self.check_length(len(self.tokenizer.encode(prompt + text)), options), text) for text in read_texts(inputs, "text")]
+        return [
+            Row(self.check_length(len(self.tokenizer.encode(prompt + text)), options), text)
+            for text in read_texts(inputs, "text")
+        ]
 
     def compute(self, rows: list[Row], options: Options) -> list[Array]:
         self.apply_max_length(options)
         texts = [row.content for row in rows]
-        embeddings = self.model.encode(texts, prompt=self.prompt_of(options), batch_size=len(rows), show_progress_bar=False, convert_to_tensor=True)
+        embeddings = self.model.encode(
+            texts,
+            prompt=self.prompt_of(options),
+            batch_size=len(rows),
+            show_progress_bar=False,
+            convert_to_tensor=True,
+        )
         return list(embeddings.to_dense().float().cpu().numpy())
 
 
@@ -79,16 +97,29 @@ class PairScorer(SentenceModel):
         if "input_ids" in inputs:
             return None
         check_names(inputs, self.INPUTS)
-        return [Row(self.check_length(len(self.tokenizer.encode(*pair)), options), pair) for pair in zip(*self.read_pairs(inputs, options))]
+        return [
+            Row(self.check_length(len(self.tokenizer.encode(*pair)), options), pair)
+            for pair in zip(*self.read_pairs(inputs, options))
+        ]
 
     def compute(self, rows: list[Row], options: Options) -> list[Array]:
         self.apply_max_length(options)
         pairs, identity = [row.content for row in rows], self.torch.nn.Identity()
-        logits = self.model.predict(pairs, activation_fn=identity, batch_size=len(rows), show_progress_bar=False, convert_to_tensor=True)
+        logits = self.model.predict(
+            pairs,
+            activation_fn=identity,
+            batch_size=len(rows),
+            show_progress_bar=False,
+            convert_to_tensor=True,
+        )
         return list(logits.float().reshape(len(rows), -1).cpu().numpy())
 
     def respond(self, rows: list[Row], results: list[Array], options: Options) -> dict[str, Any]:
-        return classify(self.torch.from_numpy(np.stack(results)), self.model.config, self.model.activation_fn if options.get("relevance") else None)
+        return classify(
+            self.torch.from_numpy(np.stack(results)),
+            self.model.config,
+            self.model.activation_fn if options.get("relevance") else None,
+        )
 
     def predict_tensors(self, inputs: dict[str, Array], options: Options) -> dict[str, Any]:
         logits = super().predict_tensors(inputs, options)["logits"]

@@ -31,44 +31,71 @@ TOKENS_PER_IMAGE = 64  # For the size of a group.
 
 def is_plain_transformer(settings: dict[str, Any]) -> bool:
     """Returns whether a sentence_bert_config.json asks for nothing but text, and its maximum length."""
-    usual = {"transformer_task": ("feature-extraction", "sequence-classification"), "module_output_name": ("token_embeddings", "scores")}
-    others = {key: value for key, value in settings.items() if key not in ("max_seq_length", "modality_config")}
-    return set(settings.get("modality_config", {})) <= {"text"} and all(not value or value in usual.get(key, ()) for key, value in others.items())
+    usual = {
+        "transformer_task": ("feature-extraction", "sequence-classification"),
+        "module_output_name": ("token_embeddings", "scores"),
+    }
+    others = {
+        key: value for key, value in settings.items() if key not in ("max_seq_length", "modality_config")
+    }
+    return set(settings.get("modality_config", {})) <= {"text"} and all(
+        not value or value in usual.get(key, ()) for key, value in others.items()
+    )
 
 
 class Transformer(RowModel):
     def load_transformer(self, directory: pathlib.Path, auto_class: str) -> None:
         self.transformers, self.directory = require("transformers"), directory
-        self.model = getattr(self.transformers, auto_class).from_pretrained(directory, trust_remote_code=False)
+        self.model = getattr(self.transformers, auto_class).from_pretrained(
+            directory, trust_remote_code=False
+        )
         self.model.to(self.device).eval()
         self.config = self.model.config
         self.takes_text = self.model.main_input_name == "input_ids"
         if self.takes_text:
-            self.tokenizer = self.transformers.AutoTokenizer.from_pretrained(directory, trust_remote_code=False)
-            self.max_length = min(self.tokenizer.model_max_length, getattr(self.config, "max_position_embeddings", sys.maxsize))
+            self.tokenizer = self.transformers.AutoTokenizer.from_pretrained(
+                directory, trust_remote_code=False
+            )
+            self.max_length = min(
+                self.tokenizer.model_max_length, getattr(self.config, "max_position_embeddings", sys.maxsize)
+            )
             self.INPUTS = {"text": ("BYTES", [-1])}
         elif self.model.main_input_name == "pixel_values":
             size = getattr(self.config, "image_size", None)
             sides = [size, size] if isinstance(size, int) else [-1, -1]
             self.INPUTS = {"pixel_values": ("FP32", [-1, getattr(self.config, "num_channels", 3), *sides])}
         else:
-            sys.exit(f"{type(self.model).__name__} takes {self.model.main_input_name}, which needs a model.py")
+            sys.exit(
+                f"{type(self.model).__name__} takes {self.model.main_input_name}, which needs a model.py"
+            )
         self.image_processor: Any = None
         self.pipeline: Pipeline | None = None
 
     def handle(self, _: Any, request: dict[str, Any]) -> Any:
         """A model with a head also answers as its pipeline does."""
-        task = find_task(self.directory, type(self.model).__name__) if request["path"] == "/" and not self.pipeline else None
+        task = (
+            find_task(self.directory, type(self.model).__name__)
+            if request["path"] == "/" and not self.pipeline
+            else None
+        )
         if task:
             self.pipeline = Pipeline(self.directory, self.settings.get("task", task), self.model)
-        return self.pipeline.handle(_, request) if self.pipeline and request["path"] == "/" else super().handle(_, request)
+        return (
+            self.pipeline.handle(_, request)
+            if self.pipeline and request["path"] == "/"
+            else super().handle(_, request)
+        )
 
     def test_padding(self, dtype: Any) -> None:
         if self.takes_text:
             super().test_padding(dtype)
 
     def tokenize(self, texts: list[list[str]], options: Options) -> list[Row]:
-        limit = {"truncation": True, "max_length": options["max_length"]} if options["truncation"] and options["max_length"] < sys.maxsize else {}
+        limit = (
+            {"truncation": True, "max_length": options["max_length"]}
+            if options["truncation"] and options["max_length"] < sys.maxsize
+            else {}
+        )
         tokens = self.tokenizer(*texts, **limit)
         rows = [dict(zip(tokens, values)) for values in zip(*tokens.values())]
         return [Row(self.check_length(len(row["input_ids"]), options), row) for row in rows]
@@ -76,9 +103,13 @@ class Transformer(RowModel):
     def read_images(self, inputs: dict[str, Array]) -> list[Any]:
         check_names(inputs, ["image"])
         try:
-            self.image_processor = self.image_processor or self.transformers.AutoImageProcessor.from_pretrained(self.directory)
+            self.image_processor = (
+                self.image_processor or self.transformers.AutoImageProcessor.from_pretrained(self.directory)
+            )
         except OSError as error:
-            raise ValueError(f"cannot read the input image without the model's image processor: {error}") from error
+            raise ValueError(
+                f"cannot read the input image without the model's image processor: {error}"
+            ) from error
         images = [read_image(data) for data in inputs["image"].ravel()]
         return [self.image_processor(image, return_tensors="pt")["pixel_values"][0] for image in images]
 
@@ -88,21 +119,38 @@ class Transformer(RowModel):
         pixels = self.read_images(inputs) if "image" in inputs else self.read_tensors(inputs)["pixel_values"]
         if len(pixels) == 0 or pixels[0].ndim < 3:
             raise ValueError("the request must have at least one image, with channels, a height and a width")
-        return [Row(TOKENS_PER_IMAGE, image.to(self.device, self.model.dtype), tuple(image.shape)) for image in pixels]
+        return [
+            Row(TOKENS_PER_IMAGE, image.to(self.device, self.model.dtype), tuple(image.shape))
+            for image in pixels
+        ]
 
     def read_tensors(self, inputs: dict[str, Array]) -> dict[str, Any]:
         optional = ("attention_mask", "token_type_ids", "position_ids") if self.takes_text else ()
         check_names(inputs, [self.model.main_input_name], optional)
-        return {name: to_tensor(self.torch, name, np.atleast_1d(array), self.device) for name, array in inputs.items()}
+        return {
+            name: to_tensor(self.torch, name, np.atleast_1d(array), self.device)
+            for name, array in inputs.items()
+        }
 
     def stack(self, rows: list[Row]) -> dict[str, Any]:
         if not self.takes_text:
             return {"pixel_values": self.torch.stack([row.content for row in rows])}
-        padded = self.tokenizer.pad([row.content for row in rows]) if len(rows) > 1 else {key: [value] for key, value in rows[0].content.items()}
-        return {name: self.torch.from_numpy(np.array(values, "int64")).to(self.device) for name, values in padded.items()}
+        padded = (
+            self.tokenizer.pad([row.content for row in rows])
+            if len(rows) > 1
+            else {key: [value] for key, value in rows[0].content.items()}
+        )
+        return {
+            name: self.torch.from_numpy(np.array(values, "int64")).to(self.device)
+            for name, values in padded.items()
+        }
 
     def mask_of(self, tensors: dict[str, Any]) -> Any:
-        return tensors["attention_mask"] if "attention_mask" in tensors else self.torch.ones_like(tensors["input_ids"])
+        return (
+            tensors["attention_mask"]
+            if "attention_mask" in tensors
+            else self.torch.ones_like(tensors["input_ids"])
+        )
 
     def forward(self, tensors: dict[str, Any]) -> Any:
         with self.torch.inference_mode(), input_errors():
@@ -124,7 +172,9 @@ class Classifier(Transformer):
     def relevance(self) -> Callable[[Any], Any]:
         """Returns the activation that sentence-transformers and vLLM apply to a reranker."""
         path = self.activation or getattr(self.config, "sentence_transformers", {}).get("activation_fn")
-        path = path or getattr(self.config, "sbert_ce_default_activation_function", None) or "torch.nn.Sigmoid"
+        path = (
+            path or getattr(self.config, "sbert_ce_default_activation_function", None) or "torch.nn.Sigmoid"
+        )
         activation: Callable[[Any], Any] = getattr(self.torch.nn, path.rpartition(".")[2])()
         return activation
 
@@ -133,7 +183,12 @@ class Classifier(Transformer):
 
     def respond(self, rows: list[Row], results: list[Array], options: Options) -> dict[str, Any]:
         relevance = self.relevance() if options.get("relevance") else None
-        return classify(self.torch.from_numpy(np.stack(results)), self.config, relevance, options.get("list_labels", False))
+        return classify(
+            self.torch.from_numpy(np.stack(results)),
+            self.config,
+            relevance,
+            options.get("list_labels", False),
+        )
 
     def predict_tensors(self, inputs: dict[str, Array], options: Options) -> dict[str, Any]:
         return classify(self.forward(self.read_tensors(inputs)).logits.float(), self.config, None)
@@ -146,7 +201,11 @@ class TokenClassifier(Transformer):
         super().__init__()
         self.load_transformer(directory, "AutoModelForTokenClassification")
         texts = ("BYTES", [-1])
-        self.OUTPUTS = {"logits": ("FP32", [-1, -1, self.config.num_labels]), "attention_mask": ("INT64", [-1, -1]), "tokens": texts}
+        self.OUTPUTS = {
+            "logits": ("FP32", [-1, -1, self.config.num_labels]),
+            "attention_mask": ("INT64", [-1, -1]),
+            "tokens": texts,
+        }
         self.test_padding(self.model.dtype)
 
     def read_rows(self, inputs: dict[str, Array], options: Options) -> list[Row] | None:
@@ -162,21 +221,31 @@ class TokenClassifier(Transformer):
     def label(self, ids: Array, logits: Array, mask: Array) -> dict[str, Any]:
         tokens = []
         for row, labels, is_token in zip(ids, logits.argmax(-1), mask.astype(bool)):
-            pairs = zip(self.tokenizer.convert_ids_to_tokens(row[is_token].tolist()), labels[is_token].tolist())
-            tokens.append(json.dumps([{"token": token, "label": self.config.id2label[label]} for token, label in pairs]))
+            pairs = zip(
+                self.tokenizer.convert_ids_to_tokens(row[is_token].tolist()), labels[is_token].tolist()
+            )
+            tokens.append(
+                json.dumps([{"token": token, "label": self.config.id2label[label]} for token, label in pairs])
+            )
         return {"logits": logits, "attention_mask": mask, "tokens": tokens}
 
     def respond(self, rows: list[Row], results: list[Array], options: Options) -> dict[str, Any]:
         width = max(row.tokens for row in rows)
 
         def padded(arrays: list[Array]) -> Array:
-            return np.stack([np.pad(array, [(0, width - len(array))] + [(0, 0)] * (array.ndim - 1)) for array in arrays])
+            return np.stack(
+                [np.pad(array, [(0, width - len(array))] + [(0, 0)] * (array.ndim - 1)) for array in arrays]
+            )
 
         ids = [np.array(row.content["input_ids"], "int64") for row in rows]
         return self.label(padded(ids), padded(results), padded([np.ones_like(row) for row in ids]))
 
     def predict_tensors(self, inputs: dict[str, Array], options: Options) -> dict[str, Any]:
-        tensors = self.read_tensors(inputs) if "input_ids" in inputs else self.stack(super().read_rows(inputs, options) or [])
+        tensors = (
+            self.read_tensors(inputs)
+            if "input_ids" in inputs
+            else self.stack(super().read_rows(inputs, options) or [])
+        )
         arrays = (tensors["input_ids"], self.forward(tensors).logits.float(), self.mask_of(tensors))
         return self.label(*(tensor.cpu().numpy() for tensor in arrays))
 
@@ -198,15 +267,23 @@ class Encoder(Transformer, EmbeddingModel):
         self.load_transformer(self.weights, "AutoModel")
         if self.takes_text:
             self.max_length = settings.get("max_seq_length") or self.max_length
-            self.declare_embeddings(self.config.hidden_size, shared.get("prompts", {}), shared.get("default_prompt_name"))
+            self.declare_embeddings(
+                self.config.hidden_size, shared.get("prompts", {}), shared.get("default_prompt_name")
+            )
         self.test_padding(self.model.dtype)
 
     def add_module(self, kind: str, directory: pathlib.Path) -> None:
         if kind == "Pooling":
             if "pooling" in self.settings:
-                sys.exit("pooling must not be set in the deployment file, because the model's modules.json sets it")
+                sys.exit(
+                    "pooling must not be set in the deployment file, because the model's modules.json sets it"
+                )
             config = read_json(directory / "config.json")
-            enabled = [POOLING_KEYS.get(key, key) for key, value in config.items() if key.startswith("pooling_mode_") and value]
+            enabled = [
+                POOLING_KEYS.get(key, key)
+                for key, value in config.items()
+                if key.startswith("pooling_mode_") and value
+            ]
             modes = [config["pooling_mode"]] if "pooling_mode" in config else enabled
             if len(modes) == 1 and modes[0] in POOLING_KEYS.values() and config.get("include_prompt", True):
                 self.pooling = modes[0]
@@ -227,9 +304,17 @@ class Encoder(Transformer, EmbeddingModel):
     def compute(self, rows: list[Row], options: Options) -> list[Array]:
         tensors = self.stack(rows)
         states, mask = self.forward(tensors).last_hidden_state.float(), self.mask_of(tensors).bool()
-        pooled = self.torch.stack([POOLINGS[self.pooling](row[is_token]) for row, is_token in zip(states, mask)])
-        return list((self.torch.nn.functional.normalize(pooled, dim=1) if self.normalizes else pooled).cpu().numpy())
+        pooled = self.torch.stack(
+            [POOLINGS[self.pooling](row[is_token]) for row, is_token in zip(states, mask)]
+        )
+        return list(
+            (self.torch.nn.functional.normalize(pooled, dim=1) if self.normalizes else pooled).cpu().numpy()
+        )
 
     def predict_tensors(self, inputs: dict[str, Array], options: Options) -> dict[str, Any]:
-        tensors = self.read_tensors(inputs) if self.takes_text else self.stack(super().read_rows(inputs, options) or [])
+        tensors = (
+            self.read_tensors(inputs)
+            if self.takes_text
+            else self.stack(super().read_rows(inputs, options) or [])
+        )
         return name_outputs(self.forward(tensors))

@@ -20,9 +20,15 @@ def member_plan() -> tuple[dict[str, Any], pathlib.Path, int, str]:
     """Returns the configuration, the directory and the version of this process's model, and the repository's warning."""
     top = pathlib.Path.cwd()
     plan = json.loads((top / ".troupe" / "triton.json").read_text(encoding="utf-8"))
-    entry = next(entry for entry in plan["models"] if entry["config"]["name"] == os.environ["TROUPE_MODEL_MEMBER"])
+    entry = next(
+        entry for entry in plan["models"] if entry["config"]["name"] == os.environ["TROUPE_MODEL_MEMBER"]
+    )
     skipped = ", ".join(plan["skipped"])
-    warning = f"these fields of config.pbtxt do not change results and are not applied: {skipped}" if skipped else ""
+    warning = (
+        f"these fields of config.pbtxt do not change results and are not applied: {skipped}"
+        if skipped
+        else ""
+    )
     return entry["config"], top / entry["directory"], int(os.environ["TROUPE_MODEL_VERSION"]), warning
 
 
@@ -31,9 +37,13 @@ class TensorMember(BatchModel):
 
     def __init__(self, _: pathlib.Path) -> None:
         config, directory, version, self.warning = member_plan()
-        self.model: Model = (Onnx if config["backend"] == "onnxruntime" else TorchScript)(config, directory, version)
+        self.model: Model = (Onnx if config["backend"] == "onnxruntime" else TorchScript)(
+            config, directory, version
+        )
         if self.model.is_decoupled():
-            sys.exit(f"the Triton model {self.model.name} cannot be served: only a Python model can be decoupled")
+            sys.exit(
+                f"the Triton model {self.model.name} cannot be served: only a Python model can be decoupled"
+            )
         try:
             self.model.load()
         except Refusal as refusal:

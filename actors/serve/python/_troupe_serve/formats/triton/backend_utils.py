@@ -16,10 +16,15 @@ from . import peers
 from .models import Call, Config, as_bytes, data_type_for
 
 # In the order of Triton's enumeration, which starts at 1.
-TRITON_STRING_TO_NUMPY = {**{data_type_for(datatype): np.dtype(dtype).type for datatype, dtype in DTYPES.items()}, "TYPE_STRING": np.object_}
+TRITON_STRING_TO_NUMPY = {
+    **{data_type_for(datatype): np.dtype(dtype).type for datatype, dtype in DTYPES.items()},
+    "TYPE_STRING": np.object_,
+}
 TRITONSERVER_MEMORY_CPU, TRITONSERVER_MEMORY_GPU = 0, 2
 TRITONSERVER_RESPONSE_COMPLETE_FINAL = 1
-process: dict[str, Any] = {}  # The `link` of this process, and the `name` and the `directory` of its model's version.
+process: dict[
+    str, Any
+] = {}  # The `link` of this process, and the `name` and the `directory` of its model's version.
 warnings: list[str] = []
 PARAMETERS_WARNING = "the parameters of an InferenceResponse are not passed on to the client"
 
@@ -58,7 +63,9 @@ class Logger:
 
 
 class PreferredMemory:
-    def __init__(self, preferred_memory_type: int = TRITONSERVER_MEMORY_CPU, preferred_device_id: int = 0) -> None:
+    def __init__(
+        self, preferred_memory_type: int = TRITONSERVER_MEMORY_CPU, preferred_device_id: int = 0
+    ) -> None:
         self.memory_type, self.device_id = preferred_memory_type, preferred_device_id
 
 
@@ -66,12 +73,21 @@ class Tensor:
     def __init__(self, name: str, numpy_array: Array) -> None:
         if not isinstance(numpy_array, (np.ndarray, np.generic)):
             raise TypeError(f"the tensor {name} must be a NumPy array, got {type(numpy_array).__name__}")
-        self._name, self._array = name, np.array(numpy_array)  # The model may reuse its buffer for the next request.
+        self._name, self._array = (
+            name,
+            np.array(numpy_array),
+        )  # The model may reuse its buffer for the next request.
 
     @staticmethod
     def from_dlpack(name: str, dlpack: Any) -> Tensor:
         if "torch" in sys.modules:  # It also takes capsules, and tensors on a GPU.
-            return Tensor(name, sys.modules["torch"].from_dlpack(dlpack.detach() if hasattr(dlpack, "detach") else dlpack).cpu().numpy())
+            return Tensor(
+                name,
+                sys.modules["torch"]
+                .from_dlpack(dlpack.detach() if hasattr(dlpack, "detach") else dlpack)
+                .cpu()
+                .numpy(),
+            )
         return Tensor(name, np.from_dlpack(dlpack))
 
     def name(self) -> str:
@@ -100,11 +116,19 @@ class Tensor:
 
 
 class InferenceResponse:
-    def __init__(self, output_tensors: Iterable[Tensor] = (), error: TritonError | str | None = None, parameters: Any = None) -> None:
+    def __init__(
+        self,
+        output_tensors: Iterable[Tensor] = (),
+        error: TritonError | str | None = None,
+        parameters: Any = None,
+    ) -> None:
         if parameters and PARAMETERS_WARNING not in warnings:
             warnings.append(PARAMETERS_WARNING)
             Logger.log(PARAMETERS_WARNING)
-        self._outputs, self._error = list(output_tensors), TritonError(error) if isinstance(error, str) else error
+        self._outputs, self._error = (
+            list(output_tensors),
+            TritonError(error) if isinstance(error, str) else error,
+        )
 
     def output_tensors(self) -> list[Tensor]:
         return self._outputs
@@ -119,7 +143,9 @@ class InferenceResponse:
 class ResponseSender:
     """Any thread may use it."""
 
-    def __init__(self, respond: Callable[[InferenceResponse | None], None], is_cancelled: Callable[[], bool]) -> None:
+    def __init__(
+        self, respond: Callable[[InferenceResponse | None], None], is_cancelled: Callable[[], bool]
+    ) -> None:
         self._respond, self.is_cancelled = respond, is_cancelled
         self.is_taken = self._is_closed = False
 
@@ -139,14 +165,20 @@ class ResponseSender:
     def __del__(self) -> None:
         """Otherwise, the client would wait until its timeout."""
         if not self._is_closed and not self.is_cancelled():
-            self._respond(InferenceResponse(error="the model has dropped a request without TRITONSERVER_RESPONSE_COMPLETE_FINAL"))
+            self._respond(
+                InferenceResponse(
+                    error="the model has dropped a request without TRITONSERVER_RESPONSE_COMPLETE_FINAL"
+                )
+            )
         self.close()
 
 
 class Metric:
     """It keeps its value, but the gateway does not export it."""
 
-    def __init__(self, labels: Mapping[str, str] | None = None, buckets: Iterable[float] | None = None) -> None:
+    def __init__(
+        self, labels: Mapping[str, str] | None = None, buckets: Iterable[float] | None = None
+    ) -> None:
         self._value = 0.0
 
     def increment(self, value: float) -> None:
@@ -189,8 +221,17 @@ class InferenceRequest:
         trace: Any = None,
         parameters: Mapping[str, Any] | str = "",
     ) -> None:
-        self._id, self._correlation_id, self._flags, self._timeout = request_id, correlation_id, flags, timeout
-        self._inputs, self._outputs, self._model = list(inputs), list(requested_output_names), (model_name, model_version)
+        self._id, self._correlation_id, self._flags, self._timeout = (
+            request_id,
+            correlation_id,
+            flags,
+            timeout,
+        )
+        self._inputs, self._outputs, self._model = (
+            list(inputs),
+            list(requested_output_names),
+            (model_name, model_version),
+        )
         self._parameters = json.loads(parameters or "{}") if isinstance(parameters, str) else dict(parameters)
 
     def inputs(self) -> list[Tensor]:
@@ -227,11 +268,18 @@ class InferenceRequest:
     async def _responses(self, decoupled: bool) -> AsyncGenerator[InferenceResponse, None]:
         inputs = {tensor.name(): as_bytes(tensor.as_numpy()) for tensor in self._inputs}
         try:
-            async for outputs in peers.infer(process["link"], *self._model, Call(inputs, self._outputs, self._parameters, self._id), is_decoupled=decoupled):
+            async for outputs in peers.infer(
+                process["link"],
+                *self._model,
+                Call(inputs, self._outputs, self._parameters, self._id),
+                is_decoupled=decoupled,
+            ):
                 yield InferenceResponse([Tensor(*output) for output in outputs.items()])
         except Exception as error:  # noqa: BLE001  Triton reports any failure of the other model in the response.
             codes = {400: TritonError.INVALID_ARG, 404: TritonError.NOT_FOUND, 499: TritonError.CANCELLED}
-            yield InferenceResponse(error=TritonError(str(error), codes.get(getattr(error, "status", 400), TritonError.INTERNAL)))
+            yield InferenceResponse(
+                error=TritonError(str(error), codes.get(getattr(error, "status", 400), TritonError.INTERNAL))
+            )
 
     def exec(self, decoupled: bool = False) -> InferenceResponse | Iterator[InferenceResponse]:
         responses = self._responses(decoupled)
@@ -242,7 +290,9 @@ class InferenceRequest:
         return itertools.takewhile(bool, (future.result() for future in futures))
 
     async def async_exec(self, decoupled: bool = False) -> Any:
-        return self.exec(True) if decoupled else await asyncio.wrap_future(self._next_of(self._responses(False)))
+        return (
+            self.exec(True) if decoupled else await asyncio.wrap_future(self._next_of(self._responses(False)))
+        )
 
     def _next_of(self, responses: AsyncGenerator[InferenceResponse, None]) -> Any:
         """Returns a future of the next response, or of None at the end."""
@@ -253,7 +303,9 @@ class InferenceRequest:
             except StopAsyncIteration:
                 return None
             except asyncio.TimeoutError:
-                return InferenceResponse(error=TritonError("Request timeout expired", TritonError.UNAVAILABLE))
+                return InferenceResponse(
+                    error=TritonError("Request timeout expired", TritonError.UNAVAILABLE)
+                )
 
         return asyncio.run_coroutine_threadsafe(wait(), process["link"].loop)
 
@@ -269,14 +321,18 @@ class ModelConfig:
 
     def set_max_batch_size(self, max_batch_size: int) -> None:
         if self._config["max_batch_size"] > max_batch_size:
-            raise ValueError(f"max_batch_size must be at least that of config.pbtxt, {self._config['max_batch_size']}, got {max_batch_size}")
+            raise ValueError(
+                f"max_batch_size must be at least that of config.pbtxt, {self._config['max_batch_size']}, got {max_batch_size}"
+            )
         self._config["max_batch_size"] = max_batch_size
 
     def set_dynamic_batching(self) -> None:
         self._config.setdefault("dynamic_batching", {})
 
     def set_model_transaction_policy(self, transaction_policy_dict: Config) -> None:
-        self._config["model_transaction_policy"] = {"decoupled": bool(transaction_policy_dict.get("decoupled"))}
+        self._config["model_transaction_policy"] = {
+            "decoupled": bool(transaction_policy_dict.get("decoupled"))
+        }
 
     def _add_port(self, kind: str, port: Config) -> None:
         known = port_named(self._config[kind], port["name"])
@@ -333,7 +389,9 @@ def is_model_ready(model_name: str, model_version: str = "") -> bool:
     if model_name == process["name"]:
         return True
     try:
-        asyncio.run_coroutine_threadsafe(peers.describe(process["link"], model_name, int(model_version or 0)), process["link"].loop).result()
+        asyncio.run_coroutine_threadsafe(
+            peers.describe(process["link"], model_name, int(model_version or 0)), process["link"].loop
+        ).result()
     except peers.PeerError:
         return False
     return True

@@ -47,10 +47,15 @@ class Service:
             await responses.aclose()
         if last is None and not self.model.is_decoupled():
             incoming.fail(500, f"the model '{self.model.name}' has sent no response")
-        incoming.end(b"" if call.batch_rows is None else b"%d" % call.batch_rows, b"" if self.model.is_decoupled() else last or b"")
+        incoming.end(
+            b"" if call.batch_rows is None else b"%d" % call.batch_rows,
+            b"" if self.model.is_decoupled() else last or b"",
+        )
 
     async def generate(self, incoming: Incoming) -> None:
-        responses = self.responses(incoming, self.model.check_call(self.model.call_of_generation(json.loads(incoming.body))))
+        responses = self.responses(
+            incoming, self.model.check_call(self.model.call_of_generation(json.loads(incoming.body)))
+        )
         try:
             async for response in responses:
                 await incoming.send(b"", results.to_json(self.model.to_chunk(response)).encode())
@@ -64,19 +69,29 @@ def serve(place: str) -> None:
     link, stopped = member.link, threading.Event()
     member.stopped.add_done_callback(lambda _: stopped.set())
     threading.Thread(target=link.loop.run_forever, daemon=True).start()
-    model: Python | Ensemble = Python(config, directory, version) if config["backend"] == "python" else Ensemble(config, directory, version)
+    model: Python | Ensemble = (
+        Python(config, directory, version)
+        if config["backend"] == "python"
+        else Ensemble(config, directory, version)
+    )
     try:
         if isinstance(model, Python):
             model.start(link)
         else:
             asyncio.run_coroutine_threadsafe(model.connect(link), link.loop).result()
         warnings = "; ".join(filter(None, [warning, *backend_utils.warnings]))
-        description: dict[str, object] = {"model": model.describe(), "warning": warnings, **(model.limits() if isinstance(model, Python) else {})}
+        description: dict[str, object] = {
+            "model": model.describe(),
+            "warning": warnings,
+            **(model.limits() if isinstance(model, Python) else {}),
+        }
     except (Exception, SystemExit) as error:  # noqa: BLE001  The gateway reports it.
         link.loop.call_soon_threadsafe(link.give_up, describe_failure(error))
     else:
         service = Service(model)
-        asyncio.run_coroutine_threadsafe(link.serve({"infer": service.infer, "generate": service.generate}, description), link.loop)
+        asyncio.run_coroutine_threadsafe(
+            link.serve({"infer": service.infer, "generate": service.generate}, description), link.loop
+        )
         if isinstance(model, Python):
             link.loop.call_soon_threadsafe(member.stopped.add_done_callback, lambda _: model.stop())
             model.serve()

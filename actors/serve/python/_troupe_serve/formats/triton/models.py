@@ -46,7 +46,9 @@ def as_bytes(array: Array) -> Array:
     """Between models, all strings are bytes."""
     if array.dtype.kind not in "OSU":
         return array
-    return np.array([text if isinstance(text, bytes) else str(text).encode() for text in array.ravel().tolist()], object).reshape(array.shape)
+    return np.array(
+        [text if isinstance(text, bytes) else str(text).encode() for text in array.ravel().tolist()], object
+    ).reshape(array.shape)
 
 
 def fits(shape: tuple[int, ...], expected: list[int]) -> bool:
@@ -81,15 +83,26 @@ class Model:
         return bool(self.config.get("model_transaction_policy", {}).get("decoupled"))
 
     def complete_ports(self) -> None:
-        defaults: dict[str, Config] = {"input": {"format": "FORMAT_NONE", "optional": False}, "output": {"label_filename": ""}}
+        defaults: dict[str, Config] = {
+            "input": {"format": "FORMAT_NONE", "optional": False},
+            "output": {"label_filename": ""},
+        }
         for kind in defaults:
             for port in self.config[kind]:
-                if "name" not in port or datatype_in({"data_type": "", **port}) not in (*DTYPES, "BYTES", "BF16"):
-                    self.refuse(f"each {kind} in config.pbtxt must have a name and a data_type such as TYPE_FP32, got {port}")
+                if "name" not in port or datatype_in({"data_type": "", **port}) not in (
+                    *DTYPES,
+                    "BYTES",
+                    "BF16",
+                ):
+                    self.refuse(
+                        f"each {kind} in config.pbtxt must have a name and a data_type such as TYPE_FP32, got {port}"
+                    )
                 port.update({**defaults[kind], "dims": [], **port})
                 outer, inner = self.shape_of(port), self.inner_shape_of(port)
                 if outer.count(-1) != inner.count(-1) or abs(math.prod(outer)) != abs(math.prod(inner)):
-                    self.refuse(f"the reshape of {port['name']} in config.pbtxt must keep the size of {outer}, got {inner}")
+                    self.refuse(
+                        f"the reshape of {port['name']} in config.pbtxt must keep the size of {outer}, got {inner}"
+                    )
 
     def shape_of(self, port: Config) -> list[int]:
         return [*([-1] if self.config["max_batch_size"] > 0 else []), *port["dims"]]
@@ -102,7 +115,11 @@ class Model:
         return "dynamic_batching" in self.config and self.config["max_batch_size"] > 0
 
     def labels(self) -> dict[str, list[str]]:
-        files = {port["name"]: self.directory / port["label_filename"] for port in self.config["output"] if port["label_filename"]}
+        files = {
+            port["name"]: self.directory / port["label_filename"]
+            for port in self.config["output"]
+            if port["label_filename"]
+        }
         labels = {}
         for name, file in files.items():
             try:
@@ -114,18 +131,36 @@ class Model:
 
     def describe(self) -> dict[str, Any]:
         ports = {
-            f"{kind}s": [{"name": port["name"], "datatype": datatype_in(port), "shape": self.shape_of(port)} for port in self.config[kind]]
+            f"{kind}s": [
+                {"name": port["name"], "datatype": datatype_in(port), "shape": self.shape_of(port)}
+                for port in self.config[kind]
+            ]
             for kind in ("input", "output")
         }
         platform = self.config["platform"] or self.config["backend"]
-        identity = {"name": self.name, "version": self.version, "platform": platform, "decoupled": self.is_decoupled()}
-        return {**identity, **ports, "batches": self.has_dynamic_batching(), "labels": self.labels(), "config": self.config}
+        identity = {
+            "name": self.name,
+            "version": self.version,
+            "platform": platform,
+            "decoupled": self.is_decoupled(),
+        }
+        return {
+            **identity,
+            **ports,
+            "batches": self.has_dynamic_batching(),
+            "labels": self.labels(),
+            "config": self.config,
+        }
 
     def to_tensor(self, port: Config, value: Any) -> Array:
         """A list fills the last dimension."""
         datatype, shape = datatype_in(port), self.shape_of(port)
         try:
-            array = as_bytes(np.array(value, object)) if datatype == "BYTES" else np.array(value, DTYPES.get(datatype, "float32"))
+            array = (
+                as_bytes(np.array(value, object))
+                if datatype == "BYTES"
+                else np.array(value, DTYPES.get(datatype, "float32"))
+            )
         except (TypeError, OverflowError) as error:
             raise ValueError(f"{port['name']} must have the datatype {datatype}: {error}") from error
         return array.reshape([1] * (len(shape) - array.ndim) + list(array.shape))
@@ -133,13 +168,23 @@ class Model:
     def call_of_generation(self, request: dict[str, Any]) -> Call:
         """Triton's route for JSON: the fields and parameters that name inputs are their values."""
         body = request.get(".parameters", request)
-        fields = {**(body.get("parameters") or {}), **{key: value for key, value in body.items() if key not in ("parameters", "id")}}
-        inputs = {port["name"]: self.to_tensor(port, fields.pop(port["name"])) for port in self.config["input"] if port["name"] in fields}
+        fields = {
+            **(body.get("parameters") or {}),
+            **{key: value for key, value in body.items() if key not in ("parameters", "id")},
+        }
+        inputs = {
+            port["name"]: self.to_tensor(port, fields.pop(port["name"]))
+            for port in self.config["input"]
+            if port["name"] in fields
+        }
         return Call(inputs, [], fields, str(body.get("id", "")))
 
     @staticmethod
     def to_chunk(outputs: Tensors) -> dict[str, Any]:
-        values = {name: results.cast(name, array, "FP32") if isinstance(array, BFloat16) else array for name, array in outputs.items()}
+        values = {
+            name: results.cast(name, array, "FP32") if isinstance(array, BFloat16) else array
+            for name, array in outputs.items()
+        }
         return {name: array.item() if array.size == 1 else array.ravel() for name, array in values.items()}
 
     def check_input(self, port: Config, array: Array) -> Array:
@@ -159,16 +204,24 @@ class Model:
         ports = {port["name"]: port for port in self.config["input"]}
         required = [name for name, port in ports.items() if not port["optional"]]
         if not set(required) <= set(call.inputs) <= set(ports):
-            raise ValueError(f"the model '{self.name}' takes the inputs {', '.join(ports)}, got {', '.join(call.inputs) or 'none'}")
+            raise ValueError(
+                f"the model '{self.name}' takes the inputs {', '.join(ports)}, got {', '.join(call.inputs) or 'none'}"
+            )
         names = [port["name"] for port in self.config["output"]]
         if unknown := set(call.outputs) - set(names):
-            raise ValueError(f"the model '{self.name}' has the outputs {', '.join(names)}, got {', '.join(sorted(unknown))}")
+            raise ValueError(
+                f"the model '{self.name}' has the outputs {', '.join(names)}, got {', '.join(sorted(unknown))}"
+            )
         inputs = {name: self.check_input(ports[name], array) for name, array in call.inputs.items()}
         rows = {len(array) for array in inputs.values()} if self.config["max_batch_size"] > 0 else set()
         if len(rows) > 1:
-            raise ValueError(f"the inputs of the model '{self.name}' must have one batch size, got {sorted(rows)}")
+            raise ValueError(
+                f"the inputs of the model '{self.name}' must have one batch size, got {sorted(rows)}"
+            )
         if any(count > self.config["max_batch_size"] for count in rows):
-            raise ValueError(f"inference request batch-size must be <= {self.config['max_batch_size']} for '{self.name}'")
+            raise ValueError(
+                f"inference request batch-size must be <= {self.config['max_batch_size']} for '{self.name}'"
+            )
         return dataclasses.replace(call, inputs=inputs, outputs=call.outputs or names)
 
     def finish(self, call: Call, outputs: Tensors) -> Tensors:
@@ -179,9 +232,13 @@ class Model:
                 continue
             if "reshape" in port:
                 if not fits(array.shape, self.inner_shape_of(port)):
-                    raise RuntimeError(f"output '{port['name']}' of '{self.name}' must have the shape {self.inner_shape_of(port)}, got {list(array.shape)}")
+                    raise RuntimeError(
+                        f"output '{port['name']}' of '{self.name}' must have the shape {self.inner_shape_of(port)}, got {list(array.shape)}"
+                    )
                 array = reshaped(array, self.inner_shape_of(port), self.shape_of(port))
-            finished[port["name"]] = results.cast(port["name"], array, "BF16") if datatype_in(port) == "BF16" else as_bytes(array)
+            finished[port["name"]] = (
+                results.cast(port["name"], array, "BF16") if datatype_in(port) == "BF16" else as_bytes(array)
+            )
         return finished
 
     def infer(self, calls: list[Call]) -> list[Response]:
@@ -202,7 +259,10 @@ class Model:
             batches[-1].append(call)
             free_rows = int(max(free_rows - rows, 0))
         pairs = [pair for batch in batches for pair in zip(batch, self.run(batch))]
-        responses: list[Response] = [outputs if isinstance(outputs, Exception) else self.finish(call, outputs) for call, outputs in pairs]
+        responses: list[Response] = [
+            outputs if isinstance(outputs, Exception) else self.finish(call, outputs)
+            for call, outputs in pairs
+        ]
         for index, failure in failures.items():
             responses.insert(index, failure)
         return responses

@@ -28,9 +28,14 @@ async def describe(link: Link, name: str, version: int) -> Any:
     return json.loads(part.body)
 
 
-async def infer(link: Link, name: str, version: int, call: Call, *, is_decoupled: bool) -> AsyncGenerator[Tensors, None]:
+async def infer(
+    link: Link, name: str, version: int, call: Call, *, is_decoupled: bool
+) -> AsyncGenerator[Tensors, None]:
     """Yields the responses. `is_decoupled` tells whether the caller expects any number of them."""
-    outgoing = link.call(address("infer", name, version, json.dumps(call.parameters), call.id, *call.outputs), tensors.pack(call.inputs.items()))
+    outgoing = link.call(
+        address("infer", name, version, json.dumps(call.parameters), call.id, *call.outputs),
+        tensors.pack(call.inputs.items()),
+    )
     try:
         while (part := await outgoing.next()).kind == PART:
             if not is_decoupled:

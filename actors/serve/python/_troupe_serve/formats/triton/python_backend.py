@@ -79,8 +79,15 @@ class Python(Model):
     def initialization(self) -> dict[str, str]:
         wants_gpu = any(group.get("kind") == "KIND_GPU" for group in self.config["instance_group"])
         kind = "GPU" if wants_gpu and os.environ.get("CUDA_VISIBLE_DEVICES") else "CPU"
-        group = {"name": f"{self.name}_0", "kind": f"KIND_{kind}", "count": 1, "gpus": [0] if kind == "GPU" else []}
-        self.config["instance_group"] = [{**group, **given} for given in self.config["instance_group"] or [{}]]
+        group = {
+            "name": f"{self.name}_0",
+            "kind": f"KIND_{kind}",
+            "count": 1,
+            "gpus": [0] if kind == "GPU" else [],
+        }
+        self.config["instance_group"] = [
+            {**group, **given} for given in self.config["instance_group"] or [{}]
+        ]
         defaults = {"model_transaction_policy": {"decoupled": False}}
         return {
             "model_config": json.dumps({**defaults, **self.config}),
@@ -116,7 +123,9 @@ class Python(Model):
                     raise response
                 yield self.finish(call, response)
         finally:
-            while response is not None and job.is_cancelled():  # The request keeps its place while the model works on it.
+            while (
+                response is not None and job.is_cancelled()
+            ):  # The request keeps its place while the model works on it.
                 response = await job.responses.get()
 
     def stop(self) -> None:
@@ -130,7 +139,10 @@ class Python(Model):
             self.changed.wait_for(lambda: self.jobs or self.is_stopped)
             if self.is_stopped:
                 return []
-            self.changed.wait_for(lambda: sum(job.rows for job in self.jobs) >= self.max_rows, self.jobs[0].arrived + self.delay - time.monotonic())
+            self.changed.wait_for(
+                lambda: sum(job.rows for job in self.jobs) >= self.max_rows,
+                self.jobs[0].arrived + self.delay - time.monotonic(),
+            )
             batch = [self.jobs.popleft()]
             while self.jobs and sum(job.rows for job in batch) + self.jobs[0].rows <= self.max_rows:
                 batch.append(self.jobs.popleft())
@@ -151,14 +163,27 @@ class Python(Model):
 
     def request_of(self, job: Job) -> InferenceRequest:
         call = job.call
-        request = InferenceRequest(call.id, 0, [Tensor(*one) for one in call.inputs.items()], call.outputs, self.name, self.version, parameters=call.parameters)
-        request.sender = ResponseSender(lambda response: job.respond(None if response is None else to_response(response)), job.is_cancelled)
+        request = InferenceRequest(
+            call.id,
+            0,
+            [Tensor(*one) for one in call.inputs.items()],
+            call.outputs,
+            self.name,
+            self.version,
+            parameters=call.parameters,
+        )
+        request.sender = ResponseSender(
+            lambda response: job.respond(None if response is None else to_response(response)),
+            job.is_cancelled,
+        )
         return request
 
     def execute(self, jobs: list[Job]) -> None:
         """As in Triton, an exception fails all requests of the batch, and none runs again."""
         requests = list(map(self.request_of, jobs))
-        CURRENT.set(jobs[0].incoming if len(jobs) == 1 else None)  # The calls of a batch serve all of its requests.
+        CURRENT.set(
+            jobs[0].incoming if len(jobs) == 1 else None
+        )  # The calls of a batch serve all of its requests.
 
         def fail(error: BaseException | None) -> None:
             for request, job in zip(requests, jobs) if isinstance(error, Exception) else ():
@@ -168,14 +193,22 @@ class Python(Model):
         try:
             responses = self.model.execute(requests)
             if inspect.iscoroutine(responses) and self.loop.is_running():
-                asyncio.run_coroutine_threadsafe(responses, self.loop).add_done_callback(lambda done: fail(done.exception()))
+                asyncio.run_coroutine_threadsafe(responses, self.loop).add_done_callback(
+                    lambda done: fail(done.exception())
+                )
                 return
             if inspect.isawaitable(responses):
                 responses = self.loop.run_until_complete(responses)
-            if responses is None and (self.is_decoupled() or all(request.sender.is_taken for request in requests)):
+            if responses is None and (
+                self.is_decoupled() or all(request.sender.is_taken for request in requests)
+            ):
                 return
             if self.is_decoupled() or not isinstance(responses, list) or len(responses) != len(jobs):
-                expected = "None, because it is decoupled" if self.is_decoupled() else f"a list with one response for each of its {len(jobs)} requests"
+                expected = (
+                    "None, because it is decoupled"
+                    if self.is_decoupled()
+                    else f"a list with one response for each of its {len(jobs)} requests"
+                )
                 raise RuntimeError(f"execute() of the model '{self.name}' must return {expected}")
             for request, response in zip(requests, responses):
                 if response is not None or not request.sender.is_taken:
