@@ -31,6 +31,8 @@ UTILITIES = {
     "core/os/signals.h",
     "core/os/torchrun.h",
     "core/programs/elf_file.h",
+    "core/text/csv.h",
+    "core/text/json.h",
     "core/text/strings.h",
     "runtime/agent/visible_gpus.h",
     "runtime/environment/description.h",

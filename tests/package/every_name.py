@@ -28,8 +28,8 @@ def program(includes, names):
         lines.append(f'    troupe::describe<{own}>("{name}").methods<&{own}::user_method>();')
         lines.append(f"static_assert(std::is_same_v<decltype(troupe::actor<::{name}>)::Type, ::{name}>);")
     lines.append("int main(int argc, char** argv) {")
-    lines.append("  troupe::Runtime runtime(argc, argv, troupe::classes<Work, Gang, PlacementGroup>);")
-    lines.append("  return troupe::spawn<Gang>(troupe::ActorOptions()).call<&Gang::user_method>(1).get();")
+    lines.append("  troupe::Runtime runtime(argc, argv, troupe::classes<Work, PlacementGroup>);")
+    lines.append("  return troupe::spawn<Work>(troupe::ActorOptions()).call<&Work::user_method>(1).get();")
     lines.append("}")
     return "\n".join(lines) + "\n"
 
@@ -55,7 +55,7 @@ def main():
         [*command, "-MM"], input=includes, capture_output=True, text=True, check=True
     ).stdout.split()
     names = declared_names(pathlib.Path(path) for path in used if path.endswith(".h"))
-    assert {"Work", "Bundle", "Gang", "PlacementGroup", "Tokenizer", "Metrics", "Result"} <= names, names
+    assert {"Work", "Bundle", "PlacementGroup", "Tokenizer", "Metrics", "Result"} <= names, names
     names -= {"ArrowArray", "ArrowSchema"}  # Arrow's C data interface prescribes these global names.
     names |= {"Structure", "Inside", "Outside"}
     return subprocess.run(

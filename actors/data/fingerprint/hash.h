@@ -43,13 +43,15 @@ class Hash {
     return *this;
   }
   Hash& add(const detail::Settings& settings) {
-    constexpr int kReaderVersion = 2;  // It must rise when the same file can give other records.
     add(static_cast<int>(settings.format))
         .add(static_cast<int>(settings.unit))
         .add(static_cast<int>(settings.quoting));
     add(settings.column).add(settings.encoding).add(settings.column_names).add(settings.has_fields);
-    add(settings.field).add(kReaderVersion);
-    add(settings.separator).add(settings.is_plain);
+    add(settings.field).add(false);  // A removed option keeps its place in the keys of texts.
+    if (!settings.is_plain)
+      add(settings.separator);
+    else if (settings.separator != 0)
+      add(std::string{'s', settings.separator});
     return add(settings.needed_fields).add(settings.optional_fields);
   }
   std::string end() const {  // Returns 32 hexadecimal digits.
