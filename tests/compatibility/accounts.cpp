@@ -1,8 +1,12 @@
-// Durable actors for the compatibility tests. This file compiles against every release.
+// Durable actors for the compatibility tests. Without CURRENT_BUILD, this is the program with which a release
+// writes its sample. With it, the classes have changed as those of a user's later build would.
 //
 // Usage: accounts COMMAND NAME [NODE]. See run() for the commands.
 #include <troupe/troupe.h>
 
+#include <algorithm>
+#include <array>
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <iostream>
@@ -91,7 +95,72 @@ inline constexpr auto troupe::actor<Payer> = troupe::describe<Payer>("payer")
                                                  .constructor<troupe::Handle<Account>>()
                                                  .methods<&Payer::pay, &Payer::payments>();
 
+// Only the journal and the snapshots can reproduce its entries, timers and children. It serves both as a
+// single actor and as the class of a keyed service.
+class Diary {
+ public:
+  Diary() { ++objects_; }
+  ~Diary() { --objects_; }
+  Diary(const Diary&) = delete;
+  Diary& operator=(const Diary&) = delete;
+
+  void write() {
+    const troupe::Context& context = troupe::context();
+    entries_ += "(" + context.key() + " " + std::to_string(context.now().time_since_epoch().count()) + " " +
+                std::to_string(context.random()()) + ")";
+  }
+  void remind(const std::string& name, int seconds) {
+    troupe::context().set_timer<&Diary::ring>(name, std::chrono::seconds(seconds), name);
+  }
+  void remind_repeatedly(const std::string& name, int seconds) {
+    troupe::context().set_repeating_timer<&Diary::ring>(name, std::chrono::seconds(seconds), name);
+  }
+  // Only a repeating timer is still set during its tick.
+  void ring(const std::string& name) { rung_.push_back(cancel(name) ? name + "+" : name); }
+  bool cancel(const std::string& name) { return troupe::context().cancel_timer(name); }
+  void open_account(int amount) {
+    auto options = troupe::ActorOptions().node(troupe::context().node_name()).durable(troupe::Durable());
+    accounts_.push_back(troupe::spawn<Account>(options, 1000));
+    accounts_.back().call<&Account::deposit>(amount).get();
+  }
+  void snapshot() { troupe::context().snapshot(); }
+
+  std::string entries() const { return entries_; }
+  std::vector<std::string> rung() const { return rung_; }
+  std::vector<troupe::Handle<Account>> accounts() const { return accounts_; }
+  int other_loaded_keys() const { return objects_ - 1; }
+
+  void save(troupe::Writer& to) const {
+    troupe::encode(to, entries_);
+    troupe::encode(to, rung_);
+    troupe::encode(to, accounts_);
+  }
+  void load(troupe::Reader& from) {
+    troupe::decode(from, entries_);
+    troupe::decode(from, rung_);
+    troupe::decode(from, accounts_);
+  }
+
+ private:
+  static inline std::atomic<int> objects_ = 0;  // Each partition has a process of its own.
+  std::string entries_;
+  std::vector<std::string> rung_;
+  std::vector<troupe::Handle<Account>> accounts_;
+};
+
+template <>
+inline constexpr auto troupe::actor<Diary> =
+    troupe::describe<Diary>("diary")
+        .methods<&Diary::write, &Diary::remind, &Diary::remind_repeatedly, &Diary::ring, &Diary::cancel,
+                 &Diary::open_account, &Diary::snapshot, &Diary::entries, &Diary::rung, &Diary::accounts,
+                 &Diary::other_loaded_keys>();
+
 namespace {
+
+// The release is killed before the first time has passed, and no test runs after the second.
+constexpr int kSoonSeconds = 30;
+constexpr int kDistantSeconds = 2'000'000'000;
+constexpr std::array kKeys = {"a", "b", "c", "d", "e", "f"};
 
 int transact(const troupe::Handle<Account>& account) {
   account.call<&Account::deposit>(100).get();
@@ -120,7 +189,82 @@ std::string pay(const troupe::Handle<Payer>& payer) {
   return "done";
 }
 
+// NAME is a single actor, and NAME_by_key is a keyed service.
+troupe::Handle<Diary> diary_of_key(const std::string& name, const std::string& key) {
+  return troupe::find<Diary>(name + "_by_key", key);
+}
+
+std::vector<troupe::Handle<Diary>> all_diaries(const std::string& name) {
+  std::vector diaries = {troupe::find<Diary>(name)};
+  for (const char* key : kKeys) diaries.push_back(diary_of_key(name, key));
+  return diaries;
+}
+
+std::string open_diaries(const std::string& name, const std::string& node) {
+  auto start = [&](const std::string& actor, const troupe::Durable& durable) {
+    troupe::spawn<Diary>(troupe::ActorOptions().name(actor).node(node).detached().durable(durable))
+        .ready()
+        .get();
+  };
+  troupe::Durable durable = troupe::Durable().snapshot_every(std::chrono::hours(1));
+  start(name, durable);
+  start(name + "_by_key", durable.by_key(2).unload_after(std::chrono::milliseconds(200)));
+  for (const auto& diary : all_diaries(name)) {
+    diary.call<&Diary::write>().get();
+    diary.call<&Diary::remind>(std::string("distant"), kDistantSeconds).get();
+  }
+  return "done";
+}
+
+// A call to a key that does not exist loads nothing. These keys reach both partitions.
+bool has_loaded_keys(const std::string& name) {
+  return std::ranges::any_of(kKeys, [&](const char* key) {
+    return diary_of_key(name, std::string("no ") + key).call<&Diary::other_loaded_keys>().get() > 0;
+  });
+}
+
+// The snapshot of one partition has the loaded key "a" and unloaded keys. The other partition has only a
+// journal.
+std::string continue_diaries(const std::string& name) {
+  auto single = troupe::find<Diary>(name);
+  single.call<&Diary::open_account>(1).get();
+  single.call<&Diary::remind_repeatedly>(std::string("repeating"), kSoonSeconds).get();
+  for (const auto& diary : {single, diary_of_key(name, "a")}) {
+    diary.call<&Diary::remind>(std::string("saved"), kSoonSeconds).get();
+    diary.call<&Diary::snapshot>().get();
+    diary.call<&Diary::remind>(std::string("journaled"), kSoonSeconds).get();
+  }
+  single.call<&Diary::open_account>(2).get();
+  for (const auto& diary : all_diaries(name)) diary.call<&Diary::write>().get();
+  return "done";
+}
+
+std::string read_diaries(const std::string& name) {
+  std::string text;
+  for (const auto& diary : all_diaries(name)) text += diary.call<&Diary::entries>().get();
+  for (const auto& account : troupe::find<Diary>(name).call<&Diary::accounts>().get())
+    text += " " + std::to_string(account.call<&Account::balance>().get());
+  return text;
+}
+
+std::string list_rung_timers(const std::string& name) {
+  std::string text;
+  for (const auto& diary : {troupe::find<Diary>(name), diary_of_key(name, "a")}) {
+    std::vector<std::string> rung = diary.call<&Diary::rung>().get();
+    std::ranges::sort(rung);
+    for (const std::string& timer : rung) text += timer + " ";
+    text += ";";
+  }
+  return text;
+}
+
 #ifdef CURRENT_BUILD
+std::ptrdiff_t cancel_distant_timers(const std::string& name) {
+  return std::ranges::count_if(all_diaries(name), [](const troupe::Handle<Diary>& diary) {
+    return diary.call<&Diary::cancel>(std::string("distant")).get();
+  });
+}
+
 std::string list_payments(const troupe::Handle<Payer>& payer) {
   std::string text;
   for (const Payment& payment : payer.call<&Payer::payments>().get())
@@ -137,16 +281,10 @@ std::string replay_journal(const std::string& name) {
 
 std::string run(const std::string& command, const std::string& name, const std::string& node) {
   auto service = troupe::ActorOptions().name(name).node(node).detached();
-  if (command == "use") return std::to_string(transact(troupe::spawn<Account>(troupe::ActorOptions(), 1000)));
   if (command == "open")
     return std::to_string(transact(troupe::spawn<Account>(service.durable(troupe::Durable()), 1000)));
   if (command == "deposit")
     return std::to_string(troupe::find<Account>(name).call<&Account::deposit>(10).get());
-  if (command == "deposit-with-deadline") {
-    auto account = troupe::find<Account>(name);
-    auto options = troupe::CallOptions().timeout(std::chrono::seconds(3));
-    return std::to_string(account.with(options).call<&Account::deposit>(10).get());
-  }
   if (command == "balance")
     return std::to_string(troupe::find<Account>(name).call<&Account::balance>().get());
   if (command == "write") return write_notes(service, troupe::JournalLocation::node());
@@ -154,7 +292,14 @@ std::string run(const std::string& command, const std::string& name, const std::
   if (command == "read") return troupe::find<Notes>(name).call<&Notes::text>().get();
   if (command == "open-payer") return open_payer(name, node);
   if (command == "pay") return pay(troupe::find<Payer>(name));
+  if (command == "open-diaries") return open_diaries(name, node);
+  if (command == "has-loaded-keys") return has_loaded_keys(name) ? "yes" : "no";
+  if (command == "continue-diaries") return continue_diaries(name);
+  if (command == "read-diaries") return read_diaries(name);
+  if (command == "rung-timers") return list_rung_timers(name);
 #ifdef CURRENT_BUILD
+  if (command == "cancel-distant-timers") return std::to_string(cancel_distant_timers(name));
+  if (command == "replay-diary") return replay_journal<Diary>(name);
   if (command == "payments") return list_payments(troupe::find<Payer>(name));
   if (command == "replay-account") return replay_journal<Account>(name);
   if (command == "replay-notes") return replay_journal<Notes>(name);
@@ -170,7 +315,7 @@ std::string run(const std::string& command, const std::string& name, const std::
 }  // namespace
 
 int main(int argc, char** argv) try {
-  troupe::Runtime runtime(argc, argv, troupe::classes<Account, Notes, Payer>);
+  troupe::Runtime runtime(argc, argv, troupe::classes<Account, Diary, Notes, Payer>);
   auto argument = [&](int index) { return std::string(index < argc ? argv[index] : ""); };
   std::string result = run(argument(1), argument(2), argument(3));
   std::cout << "result: " << result << '\n';

@@ -1,5 +1,4 @@
-// Writes and reads checkpoints, prepared data and model files for the compatibility tests. This file compiles
-// against ff7d47d and every later release.
+// Writes and reads checkpoints, prepared data and model files for the compatibility tests.
 //
 // Usage: artifacts train DIRECTORY LAST_STEP | prepare DIRECTORY | rows NAME | model FILE FACTOR
 #include <troupe/data.h>

@@ -1,6 +1,5 @@
-// Writes and resumes sharded checkpoints and fine-tuning runs for the compatibility tests. This file compiles
-// against release 0.3 and every later one. It needs no newer libtorch than Debian's, because a small network
-// takes the place of the language model.
+// Writes and resumes sharded checkpoints and fine-tuning runs for the compatibility tests. It needs no
+// newer libtorch than Debian's, because a small network takes the place of the language model.
 //
 // Usage: training divided DIRECTORY LAST_STEP RANKS | finetune FILE [KEY=VALUE...]
 #include <troupe/finetune.h>

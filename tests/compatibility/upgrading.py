@@ -1,13 +1,15 @@
-"""The base class of the compatibility tests: a cluster whose programs can be replaced with those of another release."""
+"""The base class of the writer and the tests of samples: a cluster in the fixed directory of the samples."""
 
 import contextlib
 import fcntl
+import importlib.util
 import json
 import os
 import re
 import shutil
 import signal
 import socket
+import sys
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -15,10 +17,8 @@ from support.cluster import ClusterCase
 from support.waiting import wait_until
 
 HERE = Path(__file__).resolve().parent
-# Not every release has every program, and `training` needs libtorch.
-PROGRAMS = {"troupe": "troupe"} | {
-    name: f"compatibility_{name}" for name in ("accounts", "artifacts", "training")
-}
+# `training` needs libtorch.
+USER_PROGRAMS = ("accounts", "artifacts", "training")
 # Stored state contains absolute paths, such as those of executables, so it must be opened where it was written.
 # A lock makes concurrent runs take turns.
 ROOT = Path("/tmp/troupe-sample")
@@ -29,10 +29,16 @@ DETACHED_ACTORS = {"account", "in_store", "with_state", "without_state"}
 # The cluster with users and TLS. The users' tokens and the certificate authority derive from its token, so that is fixed.
 SHARED_CLUSTER = {"TROUPE_HOME": f"{ROOT}/shared", "TROUPE_TOKEN": "0123456789abcdef" * 4}
 SHARED_NODE = ("--name", "n3", "--state", ROOT / "shared" / "n3", "--users-dir", ROOT / "users")
+# These have an absent field, and both integers and other numbers in one field. Parquet can express neither.
+SPARSE_RECORDS = [{"number": 1, "word": "one"}, {"number": 2.5}]
 
 
 def built_programs() -> Path:
     return Path(shutil.which("troupe")).parent
+
+
+def built_package() -> Path:
+    return built_programs().parent / "python"
 
 
 def bundled_server() -> Path | None:
@@ -67,17 +73,39 @@ class Upgrading(ClusterCase):
         self.env |= {"PYTHONPATH": f"{ROOT}/python_modules", "PYTHONDONTWRITEBYTECODE": "1"}
         shutil.copytree(HERE / "python_modules", ROOT / "python_modules")
 
-    def install(self) -> None:
-        """Installs the build in PATH."""
-        (ROOT / "bin").mkdir(exist_ok=True)
-        for name, built in PROGRAMS.items():
-            if (built_programs() / built).exists():
-                shutil.copy(built_programs() / built, ROOT / "partial")
-                (ROOT / "partial").replace(ROOT / "bin" / name)
+    def install(self, prefix: Path = ROOT) -> None:
+        """Installs the build in PATH. Only `troupe` follows the prefix, and the user's programs are always in ROOT/bin."""
+        for directory in (ROOT / "bin", prefix / "bin"):
+            directory.mkdir(parents=True, exist_ok=True)
+        shutil.copy(built_programs() / "troupe", prefix / "bin")
+        for name in USER_PROGRAMS:
+            if (built := built_programs() / f"compatibility_{name}").exists():
+                shutil.copy(built, ROOT / "bin" / name)
+        if prefix != ROOT:
+            self.env["PATH"] = f"{prefix}/bin:{self.env['PATH']}"
         if valkey := bundled_server():
-            (ROOT / "lib/troupe").mkdir(parents=True, exist_ok=True)
-            if not (ROOT / "lib/troupe/valkey-server").exists():
-                (ROOT / "lib/troupe/valkey-server").symlink_to(valkey)
+            (prefix / "lib/troupe").mkdir(parents=True)
+            (prefix / "lib/troupe/valkey-server").symlink_to(valkey)
+
+    def install_python_package(self, prefix: Path = ROOT) -> None:
+        """Installs the Python package of the build in PATH, and this interpreter's pyarrow if it has one."""
+        modules = ROOT / "python_modules"
+        ignored = shutil.ignore_patterns("bin", "__pycache__")
+        shutil.copytree(built_package(), modules, ignore=ignored, dirs_exist_ok=True)
+        (modules / "troupe" / "bin").symlink_to(prefix / "bin")
+        (ROOT / "bin" / "python3").symlink_to(sys.executable)
+        shutil.copy(HERE / "libraries.py", ROOT)
+        if pyarrow := importlib.util.find_spec("pyarrow"):
+            (modules / "pyarrow").symlink_to(Path(pyarrow.origin).parent)
+
+    def library_result(self, *words: object) -> object:
+        """Returns the result of a function of libraries.py."""
+        return json.loads(self.result("python3", "libraries.py", *words))
+
+    def prepare(self, pipeline: str, **variables: str) -> str:
+        """Runs a pipeline file with this text, and returns the output."""
+        (ROOT / "pipeline.yaml").write_text(pipeline)
+        return self.call("troupe", "data", "prepare", "pipeline.yaml", **variables)
 
     def result(self, *words: object, **variables: str) -> str:
         said = self.call(*words, **variables)
@@ -109,7 +137,7 @@ class Upgrading(ClusterCase):
         ).string
 
     def crash(self, *processes: object, survivors: Sequence[int] = ()) -> None:
-        """Stops processes without a shutdown, in which release 0.1 would delete its durable actors. Waits for their children.
+        """Kills processes, so that no shutdown tidies their state. Waits for their children.
 
         The survivors are children that would outlive them, and are killed last."""
         family = with_descendants([process.pid for process in processes])

@@ -1,47 +1,40 @@
 #!/usr/bin/env python3
-"""Lets the programs of each release write every format that the release has, and packs the files for stored_test.py.
+"""Lets the release in PATH write every stored format, and packs the files for stored_test.py.
 
-Usage: write_state.py [--anonymous] DIRECTORY RELEASE... This writes DIRECTORY/RELEASE.tar.gz. With --anonymous, the
-programs run in namespaces that hide this machine's host name and boot ID, which the head would otherwise store."""
+Usage: write_state.py ARCHIVE. README.md has the steps. The programs run in namespaces that hide this machine's host name
+and boot ID, which the head would otherwise store."""
 
 import json
 import os
+import re
 import shutil
+import socket
 import sys
 import tarfile
 import unittest
 from pathlib import Path
 
-from support import python_command
+from support import TOP, python_command
 from support.waiting import wait_until
 
 import bucket
-from interface.entries import order
 from upgrading import (
     DETACHED_ACTORS,
     GATEWAY_PORT,
     ROOT,
     SHARED_CLUSTER,
     SHARED_NODE,
+    SPARSE_RECORDS,
     Upgrading,
+    built_programs,
     with_descendants,
 )
 
-STORED = ("expected.json", "home", "n2", "sweep", "trial", "trials.log", "attempts.log", "checkpoints")
-STORED += (
-    "shared",
-    "flow",
-    "records.jsonl",
-    "records.yaml",
-    "shards.yaml",
-    "shards",
-    "base",
-    "finetune.yaml",
-    "run",
-    "divided",
-)
-STORED += ("notes.state", "tuning", "running", "cluster.backup", "restored")
-# Only the head's copy of the detached actors' executable is larger. Without it, they restart from the installed program.
+STORED = """expected.json home n2 notes.state attempts.log shared cluster.backup restored
+    sweep trial trials.log tuner epochs.log flow tuning running observed
+    records.jsonl records.yaml shards.yaml shards hub sparse arrays
+    checkpoints divided base finetune.yaml run loop scores""".split()
+# Only the head's copy of the detached actors' executable is larger.
 MAX_FILE_SIZE = 4 << 20
 # Secrets of the cluster, and files that only describe running processes.
 OMITTED = {"token", "cluster", "redis.conf", "redis.log", "sockets", "objects"}
@@ -59,7 +52,8 @@ echo "$x" >>trials.log
 if [ "$x" = 3 ] && [ -e hold ]; then exec sleep 600; fi
 echo "loss=$(( (x - 2) * (x - 2) + 10 ))"
 """
-WORKFLOW = """steps:
+WORKFLOW = """untracked: [../hold]
+steps:
   count: {command: "echo count >>steps.log; seq 3 >numbers", outputs: [numbers]}
   rate:
     command: echo rate >>steps.log; printf '{"n":%s}' "$(wc -l <numbers)" >score.json
@@ -89,6 +83,23 @@ steps:
     node: n2
     cpus: 0.5
 """
+# Only the observation of its job shows that the step reads `source`.
+OBSERVED_WORKFLOW = """untracked: [copies.log]
+steps:
+  copy: {command: 'echo copy >>copies.log; cat "$(echo SOURCE | tr A-Z a-z)" >result', outputs: [result]}
+"""
+GREETING = """class Shouter:
+    def __call__(self, text):
+        return text.upper()
+
+
+class Greeter:
+    def __init__(self, word, shouter):
+        self.word, self.shouter = word, shouter
+
+    async def __call__(self, name):
+        return f"{self.word}, {await self.shouter.remote(name)}"
+"""
 PIPELINE = "{name: notes, input: records.jsonl, tokenize: {tokenizer: base, length: 16, packing: best_fit, keep: [number]}}"
 ARCHITECTURE = {"model_type": "llama", "vocab_size": 257, "hidden_size": 4, "intermediate_size": 4}
 ARCHITECTURE |= {"num_hidden_layers": 1, "num_attention_heads": 1}
@@ -107,55 +118,63 @@ def without_machine_details(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
 
 
 class Writer(Upgrading):
-    def __init__(self, release: str, directory: Path) -> None:
+    def __init__(self, archive: Path, host_name: str) -> None:
         super().__init__("write")
-        self.release = release
-        self.archive = directory / f"{release}.tar.gz"
+        self.archive = archive
+        self.host_name = host_name
         self.expected = {}  # What the release itself reports about its state.
-        self.job_processes: list[int] = []
-
-    def is_since(self, release: str) -> bool:
-        return order(self.release) >= order(release)
 
     def write(self) -> None:
-        self.install(self.release)
+        self.install()
+        self.install_python_package()
         head = self.start_head()
         nodes = [self.start_node("--name", "n1"), self.start_node("--name", "n2", "--state", ROOT / "n2")]
         self.write_journals()
-        if self.is_since("0.4"):
-            self.write_layout_and_outbox()
-            self.call("troupe", "durable", "export", "with_state", "notes.state")
-            self.write_tuning_workflow()
-            self.write_data_cache()
-        if self.is_since("0.3"):
-            self.write_queues()
-            self.write_held_job()
-            self.write_workflow()
-            self.write_record_dataset()
-            self.write_sharded_checkpoints()
-            self.write_fine_tuning_run()
-            self.write_users_and_certificates()
-        if self.is_since("0.2"):
-            self.write_jobs()
-            self.write_sweep()
-            self.write_checkpoint()
-            self.write_prepared_data()
-            self.write_deployment()
-            self.start_long_job()
-        if self.is_since("0.4"):
-            self.write_usage()
-            self.start_long_workflow()
-            self.job_processes = with_descendants([node.pid for node in nodes])
+        self.write_layout_and_outbox()
+        self.call("troupe", "durable", "export", "with_state", "notes.state")
+        self.write_tuning_workflow()
+        self.write_observed_workflow()
+        self.write_data_cache()
+        self.write_queues()
+        self.write_held_job()
+        self.write_workflow()
+        self.write_record_dataset()
+        self.write_hub_list()
+        self.write_parquet()
+        self.write_sharded_checkpoints()
+        self.write_fine_tuning_run()
+        self.write_users_and_certificates()
+        self.write_jobs()
+        self.write_sweep()
+        self.write_tuner()
+        self.write_checkpoint()
+        self.write_python_training()
+        self.write_prepared_data()
+        self.write_evaluation()
+        self.write_deployments()
+        self.start_long_job()
+        self.write_usage()
+        self.start_long_workflow()
         self.expected["actors"] = [
             actor for actor in self.listed("actors") if actor["name"] in DETACHED_ACTORS
         ]
-        self.crash(head, *nodes, survivors=self.job_processes)
+        self.write_diaries()
+        self.crash(head, *nodes, survivors=with_descendants([node.pid for node in nodes]))
         (ROOT / "expected.json").write_text(json.dumps(self.expected, indent=1))
-        self.archive.parent.mkdir(exist_ok=True)
-        with tarfile.open(self.archive, "w:gz", format=tarfile.GNU_FORMAT) as archive:
+        self.pack()
+
+    def pack(self) -> None:
+        packed = ROOT / "sample.tar.gz"
+        with tarfile.open(packed, "w:gz", format=tarfile.GNU_FORMAT) as archive:
             for name in STORED:
-                if (ROOT / name).exists():
-                    archive.add(ROOT / name, name, filter=without_machine_details)
+                archive.add(ROOT / name, name, filter=without_machine_details)
+        details = [self.host_name, *map(str, (TOP, built_programs().parent, f"{Path.home()}/"))]
+        pattern = re.compile("|".join(rf"(?<![\w-]){re.escape(detail)}" for detail in details).encode())
+        with tarfile.open(packed) as archive:
+            for member in archive:
+                content = archive.extractfile(member).read() if member.isfile() else member.linkname.encode()
+                self.assertIsNone(pattern.search(content), f"{member.name} describes this machine")
+        shutil.copy(packed, self.archive)
 
     def write_journals(self) -> None:
         self.assertEqual(self.result("accounts", "write-to-store", "in_store", "n2"), "abcde..")
@@ -170,6 +189,16 @@ class Writer(Upgrading):
         wait_until(lambda: "stopped" in self.call("troupe", "durable", "list"))
         self.call("accounts", "pay", "payer")
         wait_until(lambda: len(list(ROOT.rglob("snapshot"))) == 3)
+
+    def write_diaries(self) -> None:
+        """This comes last, because the timers must not ring before the cluster is killed."""
+        self.call("accounts", "open-diaries", "diary", "n2")
+        wait_until(lambda: self.result("accounts", "has-loaded-keys", "diary") == "no")
+        snapshots = set((ROOT / "n2").rglob("snapshot"))
+        self.call("accounts", "continue-diaries", "diary")
+        wait_until(lambda: len(set((ROOT / "n2").rglob("snapshot")) - snapshots) >= 2)
+        self.expected["diaries"] = self.result("accounts", "read-diaries", "diary")
+        self.assertEqual(self.result("accounts", "rung-timers", "diary"), ";;")
 
     def write_jobs(self) -> None:
         self.call(
@@ -195,7 +224,7 @@ class Writer(Upgrading):
     def start_long_job(self) -> None:
         """The job still runs when the cluster is killed. Its next attempt finishes, because `hold` is not packed."""
         (ROOT / "hold").touch()
-        script = "echo $PPID $$ >job.pids; echo ran >>attempts.log; if [ -e hold ]; then exec sleep 600; fi"
+        script = "echo ran >>attempts.log; if [ -e hold ]; then exec sleep 600; fi"
         self.call(
             "troupe",
             "job",
@@ -213,9 +242,6 @@ class Writer(Upgrading):
         )
         wait_until(lambda: (ROOT / "attempts.log").exists() and (ROOT / "attempts.log").read_text())
         wait_until(lambda: any(job["state"] == "running" for job in self.records("job", "list")))
-        self.job_processes = [
-            int(pid) for pid in (ROOT / "job.pids").read_text().split()
-        ]  # Its supervisor and its command.
 
     def write_usage(self) -> None:
         self.call(
@@ -250,6 +276,17 @@ class Writer(Upgrading):
         self.call("troupe", "sweep", "stop", "sweep")
         sweep.wait(60)
 
+    def write_tuner(self) -> None:
+        """Interrupts the sweep of libraries.py during its third trial."""
+        tuner = self.start("python3", "libraries.py", "start_tuner")
+        wait_until((ROOT / "trial_waits").exists, tuner.output)
+        self.call("troupe", "sweep", "stop", "tuner")
+        self.expected["tuner"] = json.loads(re.search(r"(?m)^result: (.*)$", self.finish(tuner))[1])
+
+    def write_python_training(self) -> None:
+        said = self.call("python3", "libraries.py", "run_training", status=1)
+        self.assertIn("RuntimeError: interrupted", said)
+
     def write_checkpoint(self) -> None:
         self.expected["slope"] = self.result("artifacts", "train", ROOT / "uninterrupted", "40")
         self.assertIn("steps: 10 20\n", self.call("artifacts", "train", ROOT / "checkpoints", "20"))
@@ -267,21 +304,28 @@ class Writer(Upgrading):
             self.expected["cached"] = self.result("artifacts", "prepare", bucket.URL, **variables)
         self.expected["cached_rows"] = self.result("artifacts", "rows", self.expected["cached"])
 
-    def write_deployment(self) -> None:
+    def write_evaluation(self) -> None:
+        metadata = ROOT / "python_modules" / "lm_eval-0.dist-info" / "METADATA"
+        metadata.parent.mkdir()
+        metadata.write_text("Name: lm_eval\nVersion: 0\n")
+        self.call("troupe", "model", "push", "tuned", "uninterrupted_run/model")
+        self.call("troupe", "eval", "tuned", "sums", "--against", "./base", "--output", "scores")
+
+    def write_deployments(self) -> None:
         for version, factor, label in ((1, "2", "stable"), (2, "5", "canary")):
             self.call("artifacts", "model", "line.model", factor)
-            self.call(
-                "troupe",
-                "model",
-                "push",
-                "line",
-                "line.model",
-                "--label",
-                label,
-                "--fact",
-                f"factor={factor}",
-            )
+            options = ("--label", label, "--metadata", f"factor={factor}")
+            self.call("troupe", "model", "push", "line", "line.model", *options)
             self.call("troupe", "serve", "deploy", f"line@{version}", "--port", GATEWAY_PORT)
+        # The compiler adds the directory of its own libraries, which this program does not need.
+        shutil.copy(built_programs() / "compatibility_model", ROOT / "scale")
+        (ROOT / "scale.cmake").write_text(f"file(RPATH_REMOVE FILE {ROOT}/scale)")
+        self.call(shutil.which("cmake"), "-P", "scale.cmake")
+        self.call("troupe", "model", "push", "scale", "scale")
+        self.call("troupe", "serve", "deploy", "scale")
+        # Only the application has this module's source, because the file is not packed.
+        (ROOT / "greeting.py").write_text(GREETING)
+        self.assertEqual(self.library_result("push_application", GATEWAY_PORT), "hello, RELEASE")
         self.expected["models"] = self.records("model", "list")
 
     def write_queues(self) -> None:
@@ -298,10 +342,7 @@ class Writer(Upgrading):
     def write_workflow(self) -> None:
         """The last step fails. It succeeds later, because `hold` is not packed."""
         (ROOT / "flow").mkdir()
-        untracked = (
-            "untracked: [../hold]\n" if self.is_since("0.4") else ""
-        )  # It would be an input of the step that names it.
-        (ROOT / "flow" / "workflow.yaml").write_text(WORKFLOW + untracked)
+        (ROOT / "flow" / "workflow.yaml").write_text(WORKFLOW)
         (ROOT / "hold").touch()
         self.call("troupe", "workflow", "run", "flow/workflow.yaml", status=1)
         self.expected["workflow"] = self.records("workflow", "status", "flow/workflow.yaml")
@@ -313,6 +354,12 @@ class Writer(Upgrading):
         (ROOT / "tuning" / "sweep.json").write_text(json.dumps(TUNING_SWEEP))
         self.call("troupe", "workflow", "run", "tuning/workflow.yaml", "fit", "--set", "rate=2")
         self.call("troupe", "workflow", "run", "tuning/workflow.yaml", "--set", "rate=3")
+
+    def write_observed_workflow(self) -> None:
+        (ROOT / "observed").mkdir()
+        (ROOT / "observed" / "workflow.yaml").write_text(OBSERVED_WORKFLOW)
+        (ROOT / "observed" / "source").write_text("first")
+        self.call("troupe", "workflow", "run", "observed/workflow.yaml")
 
     def start_long_workflow(self) -> None:
         """Its controller and its step still run when the cluster is killed."""
@@ -336,6 +383,14 @@ class Writer(Upgrading):
             "{input: records.jsonl, output: {directory: shards, format: jsonl}}"
         )
         self.call("troupe", "data", "prepare", "shards.yaml")
+
+    def write_hub_list(self) -> None:
+        self.prepare("{input: hf://datasets/acme/words, output: {directory: words, format: jsonl}}")
+
+    def write_parquet(self) -> None:
+        (ROOT / "sparse.jsonl").write_text("".join(json.dumps(record) + "\n" for record in SPARSE_RECORDS))
+        self.prepare("{input: sparse.jsonl, output: {directory: sparse, format: parquet}}")
+        self.library_result("write_arrays")
 
     def write_sharded_checkpoints(self) -> None:
         self.expected["divided_loss"] = self.result(
@@ -372,8 +427,7 @@ class Writer(Upgrading):
         self.call("troupe", "drain", "n3", status=1, TROUPE_TOKEN=self.expected["tokens"]["bob"])
         self.expected["users"] = self.records("user", "list")
         self.expected["audit"] = self.records("audit")
-        if self.is_since("0.4"):
-            self.write_backup()
+        self.write_backup()
         self.crash(*cluster)
         self.env = ordinary
 
@@ -393,11 +447,13 @@ class Writer(Upgrading):
 
 
 def main() -> int:
-    if sys.argv[1] == "--anonymous":
+    if len(sys.argv) == 2:
         unshare = ["unshare", "--map-root-user", "--uts", "--mount", "sh", "-c", HIDE_MACHINE, "sh"]
-        os.execvp("unshare", [*unshare, *python_command(__file__, *sys.argv[2:])])
-    writers = unittest.TestSuite(Writer(release, Path(sys.argv[1]).resolve()) for release in sys.argv[2:])
-    return 0 if unittest.TextTestRunner().run(writers).wasSuccessful() else 1
+        os.execvp("unshare", [*unshare, *python_command(__file__, sys.argv[1], socket.gethostname())])
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    writer = Writer(Path(sys.argv[1]).resolve(), host_name=sys.argv[2])
+    return 0 if unittest.TextTestRunner().run(writer).wasSuccessful() else 1
 
 
 if __name__ == "__main__":

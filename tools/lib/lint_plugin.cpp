@@ -34,7 +34,7 @@ class ForeignNameFinder : public clang::RecursiveASTVisitor<ForeignNameFinder> {
   }
   bool VisitTagTypeLoc(clang::TagTypeLoc use) { return check(use.getNameLoc(), use.getDecl()); }
   bool VisitTypedefTypeLoc(clang::TypedefTypeLoc use) {
-    return check(use.getNameLoc(), use.getTypedefNameDecl());
+    return check(use.getNameLoc(), use.getDecl());
   }
   bool VisitTemplateSpecializationTypeLoc(clang::TemplateSpecializationTypeLoc use) {
     return check(use.getTemplateNameLoc(), use.getTypePtr()->getTemplateName().getAsTemplateDecl());

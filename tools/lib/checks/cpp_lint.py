@@ -4,6 +4,7 @@ Clean results are cached outside the clone, under a digest of the files that the
 
 import concurrent.futures
 import fnmatch
+import functools
 import hashlib
 import json
 import os
@@ -63,9 +64,15 @@ def digest(settings: Sequence[str], names: Iterable[str]) -> str:
     return hashlib.sha256(json.dumps([settings, contents]).encode()).hexdigest()
 
 
+@functools.cache
+def gcc_directory(compiler: str) -> Path:
+    """clang would otherwise take the standard library of Debian's GCC, which lacks parts of C++23."""
+    return Path(subprocess.check_output([compiler, "-print-libgcc-file-name"], text=True).strip()).parent
+
+
 def clang_flags(unit: Unit) -> list[str]:
     """Omits what only g++ understands, including its precompiled header and the switches of its optimizer."""
-    kept: list[str] = []
+    kept = [f"--gcc-install-dir={gcc_directory(unit.compiler)}"]
     for flag in unit.flags:
         if flag.endswith("cmake_pch.hxx"):
             kept.pop()  # -include
@@ -127,7 +134,7 @@ def regrouped_targets(old: str, new: str) -> set[str]:
 
 
 def uses_libtorch(unit: Unit) -> bool:
-    """clang needs about a minute for libtorch's headers in each unit, so these units are not checked."""
+    """These units are not checked, because libtorch's headers take too long to parse."""
     return any("torch/csrc/api/include" in flag for flag in unit.flags)
 
 
