@@ -16,9 +16,18 @@ if(TROUPE_HAS_TORCH)
   compatibility_program(training ${CMAKE_CURRENT_LIST_DIR}/training.cpp troupe_finetune troupe_torch)
 endif()
 if(TROUPE_SAMPLE_WRITER)
-  # The sample contains this program, so it is stripped. `troupe model push` would add the compiler's shared libraries.
-  compatibility_program(model ${troupe_SOURCE_DIR}/docs/snippets/model.cpp troupe_serve)
-  target_link_options(compatibility_model PRIVATE -s -static-libstdc++ -static-libgcc)
+  # The sample contains this program, so it must be small. A batch of troupe_serve would link the whole runtime, which a model
+  # does not use. The program therefore gets its own objects of the few files that it needs.
+  set(sources docs/snippets/model.cpp actors/api/errors.cpp actors/serve/model/model.cpp actors/serve/process/run_model.cpp
+              actors/serve/protocol/packed_values.cpp actors/serve/protocol/plain.cpp actors/serve/protocol/values.cpp
+              actors/serve/process/shared_memory.cpp)
+  list(TRANSFORM sources PREPEND ${troupe_SOURCE_DIR}/)
+  compatibility_program(model "${sources}" troupe_serve)
+  set_target_properties(compatibility_model PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
+  target_compile_options(compatibility_model PRIVATE -Os)
+  # `troupe model push` would also store the compiler's libstdc++ if the program or one of Debian's libraries loaded it.
+  target_link_options(compatibility_model PRIVATE -s -static-libstdc++ -static-libgcc
+                      LINKER:--disable-new-dtags,-rpath,/usr/lib/x86_64-linux-gnu)
 else()
   target_compile_definitions(compatibility_accounts PRIVATE CURRENT_BUILD)
   if(TROUPE_HAS_TORCH)
