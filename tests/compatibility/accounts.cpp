@@ -123,6 +123,7 @@ class Diary {
     accounts_.push_back(troupe::spawn<Account>(options, 1000));
     accounts_.back().call<&Account::deposit>(amount).get();
   }
+  void pay(const troupe::Handle<Account>& payee) { payee.tell<&Account::deposit>(1); }
   void snapshot() { troupe::context().snapshot(); }
 
   std::string entries() const { return entries_; }
@@ -152,8 +153,8 @@ template <>
 inline constexpr auto troupe::actor<Diary> =
     troupe::describe<Diary>("diary")
         .methods<&Diary::write, &Diary::remind, &Diary::remind_repeatedly, &Diary::ring, &Diary::cancel,
-                 &Diary::open_account, &Diary::snapshot, &Diary::entries, &Diary::rung, &Diary::accounts,
-                 &Diary::other_loaded_keys>();
+                 &Diary::open_account, &Diary::pay, &Diary::snapshot, &Diary::entries, &Diary::rung,
+                 &Diary::accounts, &Diary::other_loaded_keys>();
 
 namespace {
 
@@ -213,6 +214,15 @@ std::string open_diaries(const std::string& name, const std::string& node) {
     diary.call<&Diary::write>().get();
     diary.call<&Diary::remind>(std::string("distant"), kDistantSeconds).get();
   }
+  return "done";
+}
+
+// The diary parks the message that it cannot deliver.
+std::string pay_deleted_account(const std::string& name, const std::string& node) {
+  auto payee = troupe::spawn<Account>(troupe::ActorOptions().node(node).durable(troupe::Durable()), 0);
+  payee.ready().get();
+  payee.kill().get();
+  troupe::find<Diary>(name).call<&Diary::pay>(payee).get();
   return "done";
 }
 
@@ -293,6 +303,7 @@ std::string run(const std::string& command, const std::string& name, const std::
   if (command == "open-payer") return open_payer(name, node);
   if (command == "pay") return pay(troupe::find<Payer>(name));
   if (command == "open-diaries") return open_diaries(name, node);
+  if (command == "pay-deleted-account") return pay_deleted_account(name, node);
   if (command == "has-loaded-keys") return has_loaded_keys(name) ? "yes" : "no";
   if (command == "continue-diaries") return continue_diaries(name);
   if (command == "read-diaries") return read_diaries(name);

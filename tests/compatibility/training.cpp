@@ -64,7 +64,7 @@ double train_divided(const std::string& directory, std::int64_t last_step, std::
 
 double fine_tune(const std::string& file, const std::vector<std::string>& overrides) {
   auto run = [](const train::Trainer& trainer, const auto& /*decoder*/) { return trainer.run<Line>(); };
-  return finetune::detail::run(finetune::read_config(file, overrides), {TORCH_VERSION, false, run}).loss;
+  return finetune::detail::run_file(file, overrides, /*overwrite=*/false, {TORCH_VERSION, false, run}).loss;
 }
 
 }  // namespace
