@@ -126,8 +126,9 @@ void Section::fail(const std::string& message, const YamlNode& at) const {
                       file_ + (line != 0 ? ":" + std::to_string(line) : std::string()) + ": " + message));
 }
 
-void Section::expect(const std::vector<const char*>& known) const {
+void Section::expect(const std::vector<const char*>& known, const std::vector<const char*>& unlisted) const {
   for (const auto& [key, value] : node_.pairs) {
+    if (std::find(unlisted.begin(), unlisted.end(), key.text) != unlisted.end()) continue;
     if (std::find(known.begin(), known.end(), key.text) != known.end()) continue;
     std::string hint = suggestion(key.text, {known.begin(), known.end()});
     if (hint.empty()) hint = "; the valid keys are " + joined(known);

@@ -33,7 +33,8 @@ class Section {
 
   [[noreturn]] void fail(const std::string& message) const { fail(message, node_); }
   [[noreturn]] void fail(const std::string& message, const YamlNode& at) const;
-  void expect(const std::vector<const char*>& known) const;  // Throws if the map has another key.
+  // Throws if the map has a key that is in neither list. Messages mention only the `known` keys.
+  void expect(const std::vector<const char*>& known, const std::vector<const char*>& unlisted = {}) const;
 
   bool has(const char* key) const;
   const YamlNode& node(const std::string& key) const;  // Returns a null node if the key is absent.
