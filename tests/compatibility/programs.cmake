@@ -15,6 +15,9 @@ compatibility_program(artifacts ${CMAKE_CURRENT_LIST_DIR}/artifacts.cpp troupe_d
 if(TROUPE_HAS_TORCH)
   compatibility_program(training ${CMAKE_CURRENT_LIST_DIR}/training.cpp troupe_finetune troupe_torch)
 endif()
+if(TROUPE_HAS_PYTHON AND NOT TROUPE_SANITIZE)
+  add_dependencies(compatibility_programs troupe_python)  # libraries.py imports it.
+endif()
 if(TROUPE_SAMPLE_WRITER)
   # The sample contains this program, so it must be small. A batch of troupe_serve would link the whole runtime, which a model
   # does not use. The program therefore gets its own objects of the few files that it needs.

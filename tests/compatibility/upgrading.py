@@ -98,9 +98,9 @@ class Upgrading(ClusterCase):
         if pyarrow := importlib.util.find_spec("pyarrow"):
             (modules / "pyarrow").symlink_to(Path(pyarrow.origin).parent)
 
-    def library_result(self, *words: object) -> object:
+    def library_result(self, *words: object, **variables: str) -> object:
         """Returns the result of a function of libraries.py."""
-        return json.loads(self.result("python3", "libraries.py", *words))
+        return json.loads(self.result("python3", "libraries.py", *words, **variables))
 
     def prepare(self, pipeline: str, **variables: str) -> str:
         """Runs a pipeline file with this text, and returns the output."""
@@ -129,6 +129,12 @@ class Upgrading(ClusterCase):
 
     def actor(self, name: str) -> dict:
         return next(actor for actor in self.listed("actors") if actor["name"] == name)
+
+    def kept_messages(self, name: str) -> tuple[int, str | None]:
+        """Returns the number of messages that a durable actor cannot deliver, and the cause."""
+        actors = json.loads(self.call("troupe", "durable", "list", "--json"))
+        actor = next(actor for actor in actors if actor["name"] == name)
+        return actor["kept_messages"], actor.get("why_kept")
 
     def reason_for_waiting(self, name: str, pattern: str) -> str:
         """Waits for a reason that matches. An actor that cannot start has no reason during each new attempt."""

@@ -33,9 +33,7 @@ from upgrading import (
 STORED = """expected.json home n2 notes.state attempts.log shared cluster.backup restored
     sweep trial trials.log tuner epochs.log flow tuning running observed
     records.jsonl records.yaml shards.yaml shards hub sparse arrays
-    checkpoints divided base finetune.yaml run loop scores""".split()
-# Only the head's copy of the detached actors' executable is larger.
-MAX_FILE_SIZE = 4 << 20
+    checkpoints divided base finetune.yaml run separate loop scores""".split()
 # Secrets of the cluster, and files that only describe running processes.
 OMITTED = {"token", "cluster", "redis.conf", "redis.log", "sockets", "objects"}
 HIDE_MACHINE = """set -e
@@ -107,10 +105,19 @@ FINE_TUNING = """{model: base, initialize: random, data: {prepared: notes}, outp
  optimizer: {lr: 0.03}, parallel: {ranks: 2, zero: 1, cpus: 0.5}}"""
 
 
+def remove_stored_programs(home: Path) -> None:
+    """Removes the head's copies of the detached actors' executables and libraries, which are large. The model stays."""
+    shutil.rmtree(home / "blobs" / "names" / "programs")
+    model = (built_programs() / "compatibility_model").read_bytes()
+    for file in (home / "blobs" / "files").glob("*/*"):
+        if (content := file.read_bytes()).startswith(b"\x7fELF") and content != model:
+            file.unlink()
+
+
 def without_machine_details(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
-    """Also omits the release's programs, which include the Python modules that it gives to trials."""
-    is_stored_program = member.size > MAX_FILE_SIZE or member.name.startswith("home/blobs/names/programs")
-    if Path(member.name).name in OMITTED or is_stored_program or "sweep/python-" in member.name:
+    """Also omits the release's code that it gives to trials and steps, except to the step that was interrupted."""
+    is_preloaded = ".troupe-preload-" in member.name and not member.name.startswith("running/")
+    if Path(member.name).name in OMITTED or is_preloaded or "sweep/python-" in member.name:
         return None
     member.uid = member.gid = 0
     member.uname = member.gname = ""
@@ -118,15 +125,16 @@ def without_machine_details(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
 
 
 class Writer(Upgrading):
-    def __init__(self, archive: Path, host_name: str) -> None:
+    def __init__(self, archive: Path) -> None:
         super().__init__("write")
         self.archive = archive
-        self.host_name = host_name
+        self.local_paths = {TOP, built_programs().parent, Path.home()}  # The sample must not name them.
         self.expected = {}  # What the release itself reports about its state.
 
     def write(self) -> None:
         self.install()
         self.install_python_package()
+        self.install_private_libraries()
         head = self.start_head()
         nodes = [self.start_node("--name", "n1"), self.start_node("--name", "n2", "--state", ROOT / "n2")]
         self.write_journals()
@@ -161,19 +169,29 @@ class Writer(Upgrading):
         self.write_diaries()
         self.crash(head, *nodes, survivors=with_descendants([node.pid for node in nodes]))
         (ROOT / "expected.json").write_text(json.dumps(self.expected, indent=1))
+        remove_stored_programs(ROOT / "home")
         self.pack()
+
+    def install_private_libraries(self) -> None:
+        """The head stores the path of each library that is not the system's, such as the compiler's libstdc++."""
+        (ROOT / "lib").mkdir(exist_ok=True)
+        programs = [ROOT / "bin" / name for name in ("troupe", "training")]
+        for library in re.findall(r"=> (?!/lib/|/usr/lib/)(/\S+)", self.call("ldd", *programs)):
+            shutil.copy(library, ROOT / "lib")
+            self.local_paths.add(Path(library).parent)
+        self.env["LD_LIBRARY_PATH"] = f"{ROOT}/lib"
 
     def pack(self) -> None:
         packed = ROOT / "sample.tar.gz"
         with tarfile.open(packed, "w:gz", format=tarfile.GNU_FORMAT) as archive:
             for name in STORED:
                 archive.add(ROOT / name, name, filter=without_machine_details)
-        details = [self.host_name, *map(str, (TOP, built_programs().parent, f"{Path.home()}/"))]
-        pattern = re.compile("|".join(rf"(?<![\w-]){re.escape(detail)}" for detail in details).encode())
         with tarfile.open(packed) as archive:
             for member in archive:
                 content = archive.extractfile(member).read() if member.isfile() else member.linkname.encode()
-                self.assertIsNone(pattern.search(content), f"{member.name} describes this machine")
+                for path in self.local_paths:
+                    # The head's packed records interrupt a text after its first eight bytes.
+                    self.assertFalse(f"{path}/".encode()[:8] in content, f"{member.name} names {path}")
         shutil.copy(packed, self.archive)
 
     def write_journals(self) -> None:
@@ -193,10 +211,14 @@ class Writer(Upgrading):
     def write_diaries(self) -> None:
         """This comes last, because the timers must not ring before the cluster is killed."""
         self.call("accounts", "open-diaries", "diary", "n2")
+        self.call("accounts", "pay-deleted-account", "diary", "n2")
+        wait_until(lambda: self.kept_messages("diary")[0] == 1)
+        self.expected["why_parked"] = self.kept_messages("diary")[1]
         wait_until(lambda: self.result("accounts", "has-loaded-keys", "diary") == "no")
-        snapshots = set((ROOT / "n2").rglob("snapshot"))
         self.call("accounts", "continue-diaries", "diary")
-        wait_until(lambda: len(set((ROOT / "n2").rglob("snapshot")) - snapshots) >= 2)
+        wait_until(
+            lambda: sum(b"saved" in path.read_bytes() for path in (ROOT / "n2").rglob("snapshot")) == 2
+        )
         self.expected["diaries"] = self.result("accounts", "read-diaries", "diary")
         self.assertEqual(self.result("accounts", "rung-timers", "diary"), ";;")
 
@@ -317,15 +339,11 @@ class Writer(Upgrading):
             options = ("--label", label, "--metadata", f"factor={factor}")
             self.call("troupe", "model", "push", "line", "line.model", *options)
             self.call("troupe", "serve", "deploy", f"line@{version}", "--port", GATEWAY_PORT)
-        # The compiler adds the directory of its own libraries, which this program does not need.
-        shutil.copy(built_programs() / "compatibility_model", ROOT / "scale")
-        (ROOT / "scale.cmake").write_text(f"file(RPATH_REMOVE FILE {ROOT}/scale)")
-        self.call(shutil.which("cmake"), "-P", "scale.cmake")
-        self.call("troupe", "model", "push", "scale", "scale")
+        self.call("troupe", "model", "push", "scale", built_programs() / "compatibility_model")
         self.call("troupe", "serve", "deploy", "scale")
         # Only the application has this module's source, because the file is not packed.
         (ROOT / "greeting.py").write_text(GREETING)
-        self.assertEqual(self.library_result("push_application", GATEWAY_PORT), "hello, RELEASE")
+        self.assertEqual(self.library_result("push_application", TMPDIR=str(ROOT)), "hello, RELEASE")
         self.expected["models"] = self.records("model", "list")
 
     def write_queues(self) -> None:
@@ -407,6 +425,9 @@ class Writer(Upgrading):
         )
         self.call("training", "finetune", "finetune.yaml", TROUPE_UNTIL="4")
         self.expected["exports"]["run/checkpoints"] = self.exported_tensors("run/checkpoints")
+        # Only the checkpoints of this run are packed.
+        options = ("output=lost_run", "checkpoint_dir=separate")
+        self.call("training", "finetune", "finetune.yaml", *options, TROUPE_UNTIL="4")
 
     def add_user(self, name: str, role: str) -> str:
         """Returns the user's token, which is the only line of the output that has no space."""
@@ -436,23 +457,18 @@ class Writer(Upgrading):
         self.assertEqual(self.result("accounts", "write-to-store", "in_store", "n3"), "abcde..")
         self.write_held_job()
         self.call("troupe", "drain", "n3", "--reason", "repair")
-        # The backup would otherwise contain the actor's executable.
-        blobs = ROOT / "shared" / "blobs"
-        shutil.rmtree(blobs / "names" / "programs")
-        for file in (blobs / "files").glob("*/*"):
-            if file.stat().st_size > MAX_FILE_SIZE:
-                file.unlink()
+        remove_stored_programs(ROOT / "shared")
         self.call("troupe", "backup", "cluster.backup")
         self.call("troupe", "restore", "cluster.backup", TROUPE_HOME=f"{ROOT}/restored")
 
 
 def main() -> int:
-    if len(sys.argv) == 2:
-        unshare = ["unshare", "--map-root-user", "--uts", "--mount", "sh", "-c", HIDE_MACHINE, "sh"]
-        os.execvp("unshare", [*unshare, *python_command(__file__, sys.argv[1], socket.gethostname())])
-    if len(sys.argv) != 3:
+    if len(sys.argv) != 2:
         sys.exit(__doc__)
-    writer = Writer(Path(sys.argv[1]).resolve(), host_name=sys.argv[2])
+    if socket.gethostname() != "sample":
+        unshare = ["unshare", "--map-root-user", "--uts", "--mount", "sh", "-c", HIDE_MACHINE, "sh"]
+        os.execvp("unshare", [*unshare, *python_command(__file__, sys.argv[1])])
+    writer = Writer(Path(sys.argv[1]).resolve())
     return 0 if unittest.TextTestRunner().run(writer).wasSuccessful() else 1
 
 
