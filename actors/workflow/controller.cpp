@@ -70,8 +70,8 @@ std::string name_of_successor(const Controller& controller) {
 }
 
 std::string describe_blind_nodes(const Workflow& workflow, const std::vector<std::string>& nodes) {
-  return fmt::format("{} and the troupe command must have the same paths on the nodes, but are missing on {}",
-                     workflow.directory(), fmt::join(nodes, ", "));
+  return fmt::format("{} must have the same path on the nodes, but is missing on {}", workflow.directory(),
+                     fmt::join(nodes, ", "));
 }
 
 // It avoids the nodes that cannot reach the workflow's files. A job that fits no other node would wait

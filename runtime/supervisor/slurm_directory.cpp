@@ -9,19 +9,13 @@
 
 #include "core/os/process.h"
 #include "runtime/agent/tasks/task_files.h"
+#include "runtime/supervisor/job_command.h"
 
 namespace troupe::node_tasks {
 namespace {
 
 constexpr std::string_view kRestorePath =
     R"([[ -z ${TROUPE_SLURM_DIRECTORY-} || :$PATH: == *:"$TROUPE_SLURM_DIRECTORY"/bin:* ]] || PATH=$TROUPE_SLURM_DIRECTORY/bin:$PATH)";
-
-// After an upgrade, this is the path of the new executable.
-std::string installed_executable() {
-  constexpr std::string_view kReplaced = " (deleted)";
-  std::string path = own_executable();
-  return path.ends_with(kReplaced) ? path.substr(0, path.size() - kReplaced.size()) : path;
-}
 
 }  // namespace
 

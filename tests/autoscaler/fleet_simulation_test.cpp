@@ -241,8 +241,8 @@ class History {
   // ---- nodes ----
 
   void join(const std::string& name, const Resources& total, Time lifetime) {
-    cluster_.agents[name].info = {
-        name, name, 1, "10.0.0.1", total, "", 0, true, lifetime == 0 ? 0 : cluster_.now + lifetime};
+    cluster_.agents[name].info = {name,  name, 1, "10.0.0.1",
+                                  total, "",   0, lifetime == 0 ? 0 : cluster_.now + lifetime};
     cluster_.join(name);
   }
 

@@ -491,6 +491,7 @@ class Release04(Release03):
         self.assertEqual((ROOT / "tuning" / "model").read_text(), "2\n")
         self.assertEqual((ROOT / "tuning" / "fits.log").read_text().split(), ["2", "3"])
 
+    @with_troupe_at_another_path
     def test_interrupted_job_runs_again(self) -> None:
         super().test_interrupted_job_runs_again()
         self.check_interrupted_workflow()

@@ -403,12 +403,12 @@ class Nodes(JobsCase):
         )
         wait_until(lambda: "joined" in far.output(), far.output)
         write_workflow(cluster, {name: {"command": f"touch {name}", "outputs": name} for name in "abcd"})
-        self.assertIn("but are missing on far", cluster.text("workflow", "run", "w.yaml", status=1))
+        self.assertIn("but is missing on far", cluster.text("workflow", "run", "w.yaml", status=1))
         cluster.start_node("near", "--cpus", "1")
         cluster.run("workflow", "run", "w.yaml")
         self.assertCountEqual(cluster.lines("starts"), "abcd")
         write_workflow(cluster, {"large": {"command": "true", "cpus": 4}})
-        self.assertIn("but are missing on far", cluster.text("workflow", "run", "w.yaml", status=1))
+        self.assertIn("but is missing on far", cluster.text("workflow", "run", "w.yaml", status=1))
 
 
 if __name__ == "__main__":
