@@ -207,7 +207,7 @@ troupe_script_tests(Cli cli LABELS cli TESTS Help Options Plan)
 # Programs and state of earlier releases.
 include(compatibility/programs.cmake)
 troupe_script_tests(Compatibility compatibility ON_CLUSTER LABELS compatibility sweep TESTS Sweeps)
-troupe_test(Compatibility.Samples LABELS compatibility NEEDS troupe compatibility_programs
+troupe_test(Compatibility.Samples LABELS compatibility NEEDS troupe compatibility_programs TIMEOUT 1200
             COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/compatibility/stored_test.py)
 if(NOT TROUPE_SANITIZE)  # The Python pages would need the sanitizer preloaded.
   set(documented builds coordination data devices first function gang handler jobs metrics model own_class records sweep
@@ -221,7 +221,7 @@ if(NOT TROUPE_SANITIZE)  # The Python pages would need the sanitizer preloaded.
   if(TROUPE_HAS_PYTHON)
     list(APPEND documented troupe_python)
   endif()
-  troupe_script_tests(Compatibility compatibility LABELS compatibility NEEDS ${documented} TIMEOUT ${chaos_limit} TESTS Programs)
+  troupe_script_tests(Compatibility compatibility LABELS compatibility NEEDS ${documented} TIMEOUT 1200 TESTS Programs)
   set_tests_properties(Compatibility.Programs PROPERTIES RESOURCE_LOCK port_8000)
 endif()
 

@@ -56,6 +56,10 @@ class HttpParser::Reading final {
       auto key = request->keep(view(name));
       request->fields_.emplace_back(key, request->keep(view(value)));
     }
+    // Only recent versions of Beast declare this function, and earlier ones call on_field_impl() instead.
+    void on_trailer_field_impl(http::field field, string_view name, string_view value, error_code& error) {
+      on_field_impl(field, name, value, error);
+    }
     void on_header_impl(error_code&) override {}
     void on_body_init_impl(const boost::optional<std::uint64_t>& length, error_code&) override {
       if (length) request->body_.reserve(std::min<std::size_t>(*length, kTrusted) + kHttpPadding);

@@ -134,6 +134,7 @@ class Release:
         self.directory = directory
         self.programs = directory / "build/release/bin"
         self.programs.mkdir(parents=True)
+        self.programs.with_name("python").symlink_to(BUILD / "python")
         archive = output_of("git", "archive", RELEASE, "docs", "examples", cwd=TOP)
         output_of("tar", "-x", cwd=directory, input=archive)
 

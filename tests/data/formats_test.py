@@ -136,7 +136,7 @@ class Formats(unittest.TestCase):
                 matches = {
                     self.directory / match
                     for match in glob.glob(pattern, root_dir=self.directory, recursive=True)
-                }  # noqa: PTH207
+                }
                 expected = sorted(path.read_text() for path in matches if path.is_file())
                 self.assertEqual(sorted(records("--in", str(self.directory), pattern).texts), expected)
 

@@ -96,12 +96,12 @@ class Templates(unittest.TestCase):
             troupe.remote(UsesNumpy, gpus=1, runtime_env={"env_vars": {"RANK": rank}}).remote()
             for rank in "01"
         ]
-        look = lambda: (
+        look = lambda: (  # noqa: E731
             template_of_this_worker(),
             os.environ["RANK"],
             os.environ["CUDA_VISIBLE_DEVICES"],
             os.environ.get("TROUPE_PRELOAD"),
-        )  # noqa: E731
+        )
         templates, numbers, devices, hints = zip(
             *troupe.get([rank.run.remote(look) for rank in ranks], timeout=TIMEOUT), strict=True
         )

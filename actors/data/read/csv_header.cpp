@@ -99,6 +99,13 @@ void check_separator(std::string_view text, const Layout& layout) {
   }
 }
 
+// Returns whether the first line has semicolons, and a space follows each of them, as in prose.
+bool starts_with_prose(std::string_view text) {
+  std::vector<std::string> parts = text::split(text.substr(0, text.find('\n')), ';');
+  return parts.size() > 1 &&
+         std::all_of(parts.begin() + 1, parts.end(), [](const auto& part) { return part.starts_with(' '); });
+}
+
 // Names empty and repeated columns as pandas does.
 std::vector<std::string> unique_names(const std::vector<std::string>& cells) {
   std::vector<std::string> names;
@@ -149,6 +156,8 @@ std::size_t read_any_header(std::string_view begin, Layout& layout) {
     bool is_column_name =
         cells.size() == 1 && (is_named(cells[0], layout.column) ||
                               cells[0].find_first_not_of("abcdefghijklmnopqrstuvwxyz_") == std::string::npos);
+    is_column_name |=
+        cells.size() == 1 && width == 1 && !cells[0].contains(';') && starts_with_prose(begin.substr(at));
     while (!cells.empty() && is_blank(cells.back())) cells.pop_back();
     bool is_title = cells.size() == 1 && width > 1 && !is_column_name;
     if (cells.empty() || is_title) continue;

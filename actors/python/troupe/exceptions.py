@@ -165,11 +165,8 @@ def _builtin_parts(exception: BaseException) -> tuple[type[BaseException], tuple
     base = next(one for one in type(exception).__mro__ if one.__module__ == "builtins")
     reduce: Any = base.__reduce__
     _, arguments, *state = reduce(exception)
-    slots = {
-        name: getattr(exception, name)
-        for name in copyreg._slotnames(type(exception))
-        if hasattr(exception, name)
-    }  # type: ignore[attr-defined]
+    names = copyreg._slotnames(type(exception))  # type: ignore[attr-defined]
+    slots = {name: getattr(exception, name) for name in names if hasattr(exception, name)}
     return base, arguments, slots | (dict(state[0]) if state else {})
 
 

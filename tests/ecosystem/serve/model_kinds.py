@@ -276,9 +276,10 @@ def token_classifier(directory):
 
 def encoder_without_padding_token(directory):
     run = save_transformer(directory, "BertModel", pad_token=None)
-    library = lambda inputs: {
-        "embedding": np.concatenate([run(text).last_hidden_state.mean(1) for text in inputs["text"]])
-    }  # noqa: E731
+
+    def library(inputs):
+        return {"embedding": np.concatenate([run(text).last_hidden_state.mean(1) for text in inputs["text"]])}
+
     return Kind(texts, library, "padded", "model.safetensors")
 
 

@@ -38,6 +38,11 @@ def clang_tidy_version() -> str:
     return next(line for line in output.splitlines() if "version" in line)
 
 
+def enabled_checks(configuration: str) -> set[str]:
+    command = [CLANG_TIDY, f"--config={configuration}", "--list-checks"]
+    return set(subprocess.check_output(command, text=True).split())
+
+
 def plugin_flags() -> tuple[str, ...]:
     llvm = Path(shutil.which(CLANG_TIDY) or "").resolve().parent.parent
     return ("-std=c++17", "-fPIC", "-fno-rtti", "-isystem", str(llvm / "include"))
@@ -323,10 +328,12 @@ class CppLint:
             report_not_run(f"clang-tidy on {len(skipped)} files that use libtorch or are not in this build")
         return is_clean
 
-    def check(self, linted: set[str], changed: set[str], regrouped: set[str]) -> bool:
+    def check(self, linted: set[str], changed: set[str], regrouped: set[str], old_config: str) -> bool:
+        """Unchanged files are checked too if .clang-tidy enables a check that `old_config` did not."""
         is_clean = self.check_headers(changed)
         if not self.version:
             report_not_run(f"the C++ linter, which needs {CLANG_TIDY}")
             return is_clean
         is_clean &= self.check_batches(changed, regrouped)
-        return self.check_tidy(linted if ".clang-tidy" in changed else linted & changed) and is_clean
+        has_new_checks = enabled_checks((TOP / ".clang-tidy").read_text()) - enabled_checks(old_config)
+        return self.check_tidy(linted if has_new_checks else linted & changed) and is_clean

@@ -64,11 +64,8 @@ class _Pending:
     def __await__(self) -> Generator[Any, None, Any]:
         is_here = isinstance(self._future, asyncio.Task) and asyncio.get_running_loop() is self._loop
         try:
-            return (
-                yield from (
-                    self._future if is_here else asyncio.wrap_future(self._for_other_thread())
-                ).__await__()
-            )  # type: ignore[union-attr]
+            future: Any = self._future if is_here else asyncio.wrap_future(self._for_other_thread())
+            return (yield from future.__await__())
         except asyncio.CancelledError:
             if not self._is_cancelled:
                 raise
