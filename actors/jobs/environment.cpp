@@ -13,6 +13,7 @@
 #include "core/config/find_cluster.h"
 #include "core/config/host_id.h"
 #include "core/os/ancestors.h"
+#include "core/os/process.h"
 #include "core/text/strings.h"
 #include "runtime/slurm/submitted_script.h"
 #include "runtime/supervisor/submitter.h"
@@ -73,6 +74,10 @@ void inherit_environment(JobSpec& spec, const std::vector<std::string>& override
   for (char** entry = environ; *entry != nullptr; ++entry) set_variable(variables, *entry);
   variables["TROUPE_PARENT"] = describe_submitter(variables);
   drop_slurm_commands(variables);
+  // The private directory ends with the submitter's job, unlike a TMPDIR that its script has chosen.
+  if (auto own = variables.find("TROUPE_TMPDIR");
+      own != variables.end() && own->second == environment_value("TMPDIR"))
+    variables.erase("TMPDIR");
   for (const std::string& name : text::split(variables["TROUPE_JOB_VARIABLES"], ',')) variables.erase(name);
   for (const char* name : kNotInherited) variables.erase(name);
   variables.erase(node_tasks::kScriptVariable);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <map>
 
-#include "core/cluster/services.h"
 #include "core/control/recovery_wire.h"
 #include "gcs/head/cancellation.h"
 
@@ -273,9 +272,8 @@ kj::Promise<void> SessionServant::spawn(SpawnContext context) {
       spawn.actors.push_back(std::move(spec));
   }
   const ProcessRecord* process = head().core().process(process_);
-  bool outlives_driver = std::any_of(spawn.actors.begin(), spawn.actors.end(), [](const SpecPtr& spec) {
-    return (spec->detached || spec->durability) && !is_cluster_service(spec->class_name);
-  });
+  bool outlives_driver = std::any_of(spawn.actors.begin(), spawn.actors.end(),
+                                     [](const SpecPtr& spec) { return spec->detached || spec->durability; });
   if (process != nullptr && outlives_driver) head().program_files(job_).retain(process->job);
   context.releaseParams();
   allow_cancellation(context);

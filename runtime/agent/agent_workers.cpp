@@ -9,7 +9,6 @@
 #include <thread>
 
 #include "core/base/log.h"
-#include "core/cluster/services.h"
 #include "core/control/kj_error.h"
 #include "core/os/affinity.h"
 #include "core/os/process.h"
@@ -107,7 +106,8 @@ void AgentState::ask_again(const char* what, kj::Function<void()> ask) {
 WorkerProcess& AgentState::worker_for(wire::Placement::Reader placement, Job& job) {
   auto& worker = workers_[placement.getProcess()];
   auto spec = placement.getSpec();
-  bool is_service = is_cluster_service(spec.getClassName().cStr());
+  // The name identifies Troupe's own detached actors, because the stored specs of every release have it.
+  bool is_service = spec.getClassName().startsWith("troupe::serve::");
   bool shared = spec.getOptions().getShared() || spec.getOptions().hasDurability() || is_service;
   if (worker) {
     worker->shared &= shared;

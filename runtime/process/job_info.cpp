@@ -36,10 +36,9 @@ bool is_passed_on(std::string_view entry) {
 
 // A batch job has got these from its node, and each worker must get those of its own.
 bool is_setting_of_node(std::string_view entry) {
+  if (entry == "TMPDIR=" + environment_value("TROUPE_TMPDIR")) return true;
   const char* of_node = std::getenv("TROUPE_JOB_VARIABLES");
-  return of_node != nullptr &&
-         (entry.starts_with("NCCL_") || entry.starts_with("GLOO_") ||
-          entry == "TMPDIR=" + environment_value("TROUPE_TMPDIR")) &&
+  return of_node != nullptr && (entry.starts_with("NCCL_") || entry.starts_with("GLOO_")) &&
          std::ranges::count(text::split(of_node, ','), entry.substr(0, entry.find('='))) > 0;
 }
 

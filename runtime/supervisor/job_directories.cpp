@@ -60,6 +60,13 @@ Result<std::vector<std::string>> JobDirectories::prepare(Launch& launch) {
         directory, launch.node_name, launch.temporary_directory));
   }
   if (auto used = use_private_directory(launch); !used) return used.error();
+  // A container gets the directory only if it was asked for, because that needs `env` in the image.
+  if (!launch.image.empty() && !given.value_or("").empty()) return notes;
+  replace_variable(launch.environment, kPrivateTemporaryVariable, launch.temporary_directory);
+  replace_variable(
+      launch.environment, "TROUPE_JOB_VARIABLES",
+      fmt::format("{},{}", find_variable(launch.environment, "TROUPE_JOB_VARIABLES").value_or(""),
+                  kPrivateTemporaryVariable));
   return notes;
 }
 
@@ -72,12 +79,7 @@ Result<void> JobDirectories::use_private_directory(Launch& launch) {
   if (!S_ISDIR(info.st_mode) || info.st_uid != (account_ ? account_->uid : ::geteuid()))
     return system_error(EEXIST, "cannot create the job's temporary directory " + directory);
   if (!launch.is_attached) private_directory_ = directory;
-  std::string own_variables = find_variable(launch.environment, "TROUPE_JOB_VARIABLES").value_or("");
-  for (const char* name : {"TMPDIR", kPrivateTemporaryVariable}) {
-    replace_variable(launch.environment, name, directory);
-    own_variables += fmt::format(",{}", name);
-  }
-  replace_variable(launch.environment, "TROUPE_JOB_VARIABLES", own_variables);
+  replace_variable(launch.environment, "TMPDIR", directory);
   return {};
 }
 

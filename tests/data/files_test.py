@@ -62,6 +62,10 @@ class Files(unittest.TestCase):
                 self.assertIn(remedy, probe("records", path, status=1))
                 self.assertEqual(records(*option, path).texts, TEXTS)
 
+    def test_utf16_is_not_read_in_another_named_encoding(self) -> None:
+        path = self.write("lines.txt", "one\ntwo\n".encode("utf-16"))
+        self.assertIn("UTF-16", probe("records", "--encoding", "windows-1252", path, status=1))
+
     def test_lines_with_a_byte_order_mark_and_crlf(self) -> None:
         lines = ["The first", "Third: grün", "", "the last"]
         for name, content in {

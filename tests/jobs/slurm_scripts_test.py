@@ -223,6 +223,12 @@ class Steps(SlurmCase):
                     wait_until(lambda: not os.path.exists(directory))
         self.assertRegex(self.output("", show, "--launch", "node")[0], "^/tmp/troupe-job-")
 
+    def test_a_submitted_job_inherits_a_chosen_temporary_directory_but_not_the_private_one(self):
+        self.enterContext(unittest.mock.patch.dict(self.cluster.env)).pop("TMPDIR", None)
+        child = "troupe job submit --wait --cpus 0 -- sh -c 'echo child=${TMPDIR-unset}'"
+        seen = [line for line in self.output("", f"{child}; TMPDIR=$PWD {child}") if "child=" in line]
+        self.assertEqual(seen, ["child=unset", f"child={self.cluster.work}"])
+
     def test_kill_on_bad_exit_ends_the_other_tasks(self):
         self.output("-N 2", "srun -K bash -c '[ $SLURM_PROCID = 1 ] || exit 3; exec sleep 600'", status=143)
 

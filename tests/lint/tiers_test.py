@@ -211,7 +211,7 @@ class Components(unittest.TestCase):
     def test_a_change_selects_its_component_and_those_that_use_the_file(self):
         self.assertEqual(components_after("actors/sweep/storage/results.cpp"), {"lint", "sweep"})
         self.assertEqual(components_after("tests/unit/sweep/report_test.cpp"), {"lint", "sweep"})
-        self.assertEqual(components_after("docs/snippets/gang.cpp"), {"lint", "jobs"})
+        self.assertEqual(components_after("docs/snippets/gang.cpp"), {"lint", "jobs", "compatibility"})
         self.assertIn("integration", components_after("examples/programs/word_count.cpp"))
         self.assertEqual(components_after("README.md"), {"lint"})
         self.assertLessEqual({"sweep", "train"}, components_after("actors/troupe/sweep.h"))

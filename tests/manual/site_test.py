@@ -129,13 +129,11 @@ class Tutorial(unittest.TestCase):
         page = (TOP / "docs/end-to-end.md").read_text()
         files = dict(re.findall(r"(?s)<!-- file: (\S+) -->\n```\w*\n(.*?)```", page))
         files["digits.py"] = "\n".join(re.findall(r"(?ms)^```python\n(.*?)^```", page))
-        self.assertEqual(
-            files,
-            {
-                name: (TOP / "examples/end_to_end" / name).read_text()
-                for name in ("CMakeLists.txt", "augmenter.cpp", "digits.py")
-            },
-        )
+        self.assertCountEqual(files, ("CMakeLists.txt", "augmenter.cpp", "digits.py"))
+        for name, text in files.items():
+            # The page leaves out the empty lines between its blocks.
+            example = (TOP / "examples/end_to_end" / name).read_text()
+            self.assertEqual(re.findall(".+", text), re.findall(".+", example))
         self.assertLess(files["digits.py"].count("\n"), 100)
 
 

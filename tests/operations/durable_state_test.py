@@ -198,7 +198,7 @@ class StoppedActors(BankCase):
         self.start_head("--state", self.directory / "empty")
         self.node = self.start_node("--name", "n1")
         self.assertEqual(self.open(client=Client(self, 1)), account)
-        self.call("troupe", "durable", "delete", "account", "--force")
+        self.call("troupe", "durable", "delete", "account")
         wait_until(lambda: self.journals() == [journal])
         wait_until(lambda: f"keeping the journal {journal.parent}" in self.node.output())
         self.call("troupe", "down")

@@ -77,6 +77,8 @@ class Notices:
             for path in Path(record["extracted_package_dir"], "info/licenses").rglob("*")
             if path.is_file()
         ]
+        if name == "pugixml":  # Its package has the license only at the end of this header.
+            files.append(self.toolchain / "include/pugixml.hpp")
         return files + [
             self.toolchain / file
             for file in record["files"]

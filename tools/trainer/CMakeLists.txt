@@ -3,7 +3,7 @@
 #
 # Only the ranks load libtorch, each from its node's Python environment. The model is therefore a module, which the program
 # contains, so that it reaches other nodes.
-cmake_minimum_required(VERSION 3.20)
+cmake_minimum_required(VERSION 4.4)
 project(troupe_trainer CXX)
 find_package(Troupe REQUIRED)
 troupe_find_libtorch()

@@ -63,8 +63,11 @@ TextFile::TextFile(const File& file, const detail::Settings& settings) {
   const std::string begin = bytes_->read_up_to(kReadSize);
   // A byte order mark shows that this file is UTF-8, even if the other files of the input are not.
   bool has_bom = text::without_bom(begin).size() < begin.size();
-  if (std::string problem = unsupported_format(begin, has_bom || !settings.encoding.empty());
-      !problem.empty())
+  // A file in UTF-16 would also be valid in an encoding such as Windows-1252, but would give wrong records.
+  bool contradicts_encoding = (begin.starts_with("\xFF\xFE") || begin.starts_with("\xFE\xFF")) &&
+                              !settings.encoding.contains("16") && !settings.encoding.contains("32");
+  bool has_encoding = has_bom || (!settings.encoding.empty() && !contradicts_encoding);
+  if (std::string problem = unsupported_format(begin, has_encoding); !problem.empty())
     reject_file(file.path, problem);
   check_expected_container(file, settings.format, container_);
   if (!has_bom && !settings.encoding.empty()) converter_ = checked(text::Converter::open(settings.encoding));
