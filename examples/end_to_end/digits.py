@@ -28,9 +28,7 @@ def new_model() -> nn.Module:
     return nn.Sequential(nn.Flatten(), nn.Linear(64, 256), nn.ReLU(), nn.Linear(256, 10))
 
 
-def train_epoch(
-    model: nn.Module, optimizer: torch.optim.Optimizer, shard: data.DataIterator, strength: float
-) -> None:
+def train_epoch(model: nn.Module, optimizer: Any, shard: data.DataIterator, strength: float) -> None:
     for batch in shard.iter_batches(batch_size=32, local_shuffle_buffer_size=1000):
         images = augmenter.distort.remote(batch["image"], strength).get()  # This calls C++.
         optimizer.zero_grad()
@@ -98,9 +96,8 @@ class Service:
 
 serve.run(serve.deployment(Service).bind(), name="digits")
 sample = test.take_batch(10)
-with urllib.request.urlopen(
-    "http://127.0.0.1:8000/", json.dumps(sample["image"].tolist()).encode()
-) as response:
+body = json.dumps(sample["image"].tolist()).encode()
+with urllib.request.urlopen("http://127.0.0.1:8000/", body) as response:
     print(f"served {json.load(response)} for {sample['label'].tolist()}")
 print(f"distorted {augmenter.count.remote().get()} images in C++")
 troupe.kill(augmenter)

@@ -34,14 +34,18 @@ ClusterNode node_with(const std::string& name, double cpus, double gpus, const s
   return {name, with_label(total, label)};
 }
 
-JobRequest laid_out(const std::string& options) {
-  JobRequest request;
+Layout layout_of(const std::string& options, JobRequest& request) {
   auto lookup = [] {
     return QueueNodes{{node_with("c1", 8, 0, "cpu=old"), node_with("c2", 8, 0, "cpu=old"),
                        node_with("g1", 16, 4, "gpu_model=NVIDIA-A100-80GB"),
                        node_with("g2", 16, 4, "gpu_model=NVIDIA-A100-80GB")}};
   };
-  lay_out_tasks(directives(options).resources, lookup, request);
+  return lay_out_tasks(directives(options).resources, lookup, request);
+}
+
+JobRequest laid_out(const std::string& options) {
+  JobRequest request;
+  layout_of(options, request);
   return request;
 }
 
@@ -95,7 +99,8 @@ TEST(Sbatch, UsesAsFewNodesAsFit) {
     JobRequest request = laid_out(options);
     EXPECT_EQ(std::tuple(request.nodes, request.cpus, request.gpus), expected) << options;
   }
-  EXPECT_THAT(laid_out("-w c[1-2]").excluded_nodes, ElementsAre("g1", "g2"));
+  JobRequest named;
+  EXPECT_THAT(layout_of("-w c[1-2]", named).allowed_nodes, ElementsAre("c1", "c2"));
   EXPECT_THAT(laid_out("--gres=gpu:a100").labels, Contains("gpu_model=NVIDIA-A100-80GB"));
   EXPECT_THAT(refusal("--gres=gpu:a10:1"), HasSubstr("--gres"));
   EXPECT_THAT(refusal("-N 3 --exclusive"), HasSubstr("--exclusive"));
