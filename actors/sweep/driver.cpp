@@ -232,6 +232,7 @@ View Driver::turn() {
 // A sweep with a time limit ends even if no worker ever starts.
 void Driver::declare_dependency() {
   std::vector<Ref<CallState>> ends;
+  ends.reserve(workers_.size());
   for (const Worker& worker : workers_) ends.push_back(Ref<CallState>::share(worker.end.state().get()));
   if (plan_.time.count() == 0) dependency_ = troupe::detail::depend_on_any(std::move(ends));
 }
@@ -241,6 +242,7 @@ void Driver::wait() {
   std::this_thread::sleep_for(1ms);  // Workers that fail at once must not make this a busy loop.
   if (workers_.empty()) return std::this_thread::sleep_for(pause_);
   std::vector<CallState*> ends;
+  ends.reserve(workers_.size());
   for (const Worker& worker : workers_) ends.push_back(worker.end.state().get());
   (void)troupe::detail::wait_for_one(ends, troupe::detail::limit_after(pause_));
 }

@@ -131,7 +131,7 @@ Communicator::Outcome Communicator::connect_all(Item& item) {
   if (fault) {
     mine.fault = fault->message;
     static_cast<void>(exchange_->all_gather(write(mine), steady_ns()));  // It does not wait for peers.
-    return {*fault, true};
+    return {fault, true};
   }
   auto theirs = exchange_->all_gather(write(mine), item.operation.deadline_ns);
   if (!theirs) return {theirs.error(), true};
@@ -142,7 +142,7 @@ Communicator::Outcome Communicator::connect_all(Item& item) {
     int position = choose_place(greetings, greetings[rank]);
     if (options_.picks_gpu && std::cmp_equal(rank, options_.rank)) device_index_ = position;
   }
-  if (auto wrong = why_not(greetings, options_.size)) return {*wrong, true};
+  if (auto wrong = why_not(greetings, options_.size)) return {wrong, true};
   std::vector<std::string> mesh_addresses, path_addresses, completion_addresses;
   for (Greeting& one : greetings) {
     mesh_addresses.push_back(std::move(one.mesh));
@@ -160,13 +160,13 @@ Communicator::Outcome Communicator::connect_all(Item& item) {
     std::lock_guard lock(mutex_);
     path_ = std::move(*path);
     gpu_ = gpu;
-    if (broken_) return {*broken_, true};
+    if (broken_) return {broken_, true};
   }
   // Verifies that all ranks have connected and belong to the same generation.
   CheckHeader header = header_of(item.operation, item.sequence, options_.rank);
   header.shape[0] = static_cast<std::int64_t>(options_.generation);
   if (!agreement_->exchange(header, {}, contributions_)) return mesh_failure(item);
-  if (auto wrong = check(contributions_)) return {*wrong, true};
+  if (auto wrong = check(contributions_)) return {wrong, true};
   if (completion_) {
     OpenMesh& mesh = completion_->mesh();
     mesh.set_deadline(item.operation.deadline_ns);

@@ -160,7 +160,7 @@ bool Communicator::begin_next(bool may_block) {
 
 // Fails all remaining operations with the error that broke the communicator.
 void Communicator::fail_all() {
-  Outcome why{*broken(), true};
+  Outcome why{broken(), true};
   if (collective_) {
     Item item = std::move(collective_->item);
     collective_.reset();

@@ -124,7 +124,7 @@ Communicator::Outcome Communicator::launch(Item& item, const std::function<bool(
 
 // Launches the first of these messages, together with those that join it.
 Communicator::Outcome Communicator::launch_message(std::span<Messages::Ended> ended) {
-  if (auto why = broken()) return {*why, true};
+  if (auto why = broken()) return {why, true};
   Messages::Ended& first = ended.front();
   std::vector<StreamPath::Transfer> transfers;
   std::vector<int> joined_peers;

@@ -267,6 +267,7 @@ Formation RankGroup::make_formation() {
     std::iota(formation.shard_groups.begin(), formation.shard_groups.end(), 0);
   } else if (settings_.shard_group_size) {
     std::vector<std::string> nodes;
+    nodes.reserve(views_.size());
     for (const RankView& view : views_) nodes.push_back(view.node);
     formation.shard_groups = assign_shard_groups(nodes, *settings_.shard_group_size);
     if (formation.shard_groups.empty())

@@ -72,6 +72,7 @@ void TrainingRun::update_progress() {
   progress_.steps = loop_.is_over() ? loop_.step() : loop_.steps();
   progress_.ranks = rank_group_.views();
   std::vector<double> seconds;
+  seconds.reserve(progress_.ranks.size());
   for (const RankView& rank : progress_.ranks) seconds.push_back(rank.per_sample);
   // The ranks of a divided model wait for each other within a pass, so their times reveal no straggler.
   auto slow = settings_.parallel.divides_model() ? std::nullopt : straggler_detector_.observe(seconds);
