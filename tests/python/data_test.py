@@ -372,7 +372,7 @@ class Data(unittest.TestCase):
             self.assertEqual(getattr(data, f"read_{name}")(name).take_all(), rows)
         dataset.write_parquet("by id", partition_cols=["id"])
         self.assertEqual(parquet.read_table("by id").sort_by("score").to_pylist(), rows)
-        self.assertEqual(rows_of(data.read_text("in.csv"), "text")[1:], ["1;a;0.5", "2;;1"])
+        self.assertEqual(rows_of(data.read_text("in.csv"), "text")[1:], ["1,a,0.5", "2,,1"])
         self.assertEqual(
             data.read_binary_files("in.csv", include_paths=True).take_all(),
             [{"bytes": Path("in.csv").read_bytes(), "path": "in.csv"}],

@@ -11,7 +11,7 @@ if(NOT TROUPE_SANITIZE)  # Its pip and its sweeps would inherit the preloaded sa
   troupe_script_tests(Python python LABELS python sweep NEEDS troupe_python TESTS Tune)
   troupe_script_tests(Python python LABELS python jobs sweep NEEDS troupe_python TESTS QueueRules)
 endif()
-troupe_script_tests(Python python LABELS python data NEEDS troupe_python TESTS Data)
+troupe_script_tests(Python python LABELS python data NEEDS troupe_python TIMEOUT ${chaos_limit} TESTS Data)
 troupe_test_needs(Python.Cpp python_peer)
 troupe_test_needs(Python.Table python_table_peer)
 troupe_test_needs(Serve.Applications troupe_python)

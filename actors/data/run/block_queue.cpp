@@ -34,6 +34,7 @@ Options options_of(const Placement& placement) {
 // deterministic has given them other values.
 troupe::detail::ResultObjects objects_of(const Worked& worked) {
   std::vector<std::pair<ObjectRef<std::string>, std::uint64_t>> blocks;
+  blocks.reserve(worked.block.rows.blocks.size());
   for (const StoredRows& block : worked.block.rows.blocks) blocks.emplace_back(block.object, block.identity);
   return troupe::detail::objects_in(std::pair(blocks, worked.block.slices));
 }

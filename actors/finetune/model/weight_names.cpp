@@ -29,7 +29,7 @@ std::optional<std::string> in_layer(std::string name, const std::string& from, c
 
 // Returns an empty string for a tensor that the language model does not have.
 std::string in_language_model(const std::string& name) {
-  for (auto [prefix, replacement] :
+  for (const auto& [prefix, replacement] :
        {std::pair<std::string, std::string>("language_model.", ""), {"model.language_model.", "model."}})
     if (name.starts_with(prefix)) return replacement + name.substr(prefix.size());
   return is_for_images(name) || name.ends_with(".inv_freq") ? "" : name;

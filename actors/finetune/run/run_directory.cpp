@@ -83,7 +83,7 @@ RunDirectory::RunDirectory(const Config& config, std::string checkpoint_dir)
       data_history_{fmt::format("{:%Y-%m-%d}", fmt::localtime(std::time(nullptr)))} {
   for (const char* name : kProducts) {
     std::string product = fs::weakly_canonical(path_ / name).string() + "/";
-    for (auto [kind, input] :
+    for (const auto& [kind, input] :
          {std::pair("base model", config.model), {"initial adapter", initial_adapter(config)}}) {
       if (fs::exists(input) && (fs::canonical(input).string() + "/").starts_with(product))
         throw_invalid("the run would replace its {} {}; choose another output", kind, input);

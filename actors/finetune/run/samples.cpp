@@ -62,6 +62,7 @@ std::string describe_first_row(const Dataset& dataset, const RunTokenizer& token
   std::size_t count = parts.tokens.size();
   parts.tokens.resize(std::min(count, kMaxParts));
   std::vector<std::string> labels;
+  labels.reserve(parts.is_in_loss.size());
   for (bool is_in_loss : parts.is_in_loss) labels.emplace_back(is_in_loss ? "loss" : "no loss");
   return "the first row:" + describe_texts(parts.tokens, labels, tokenizer) +
          (count > kMaxParts ? fmt::format("\n  and {} more parts", count - kMaxParts) : "");
