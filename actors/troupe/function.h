@@ -122,7 +122,7 @@ template <auto F>
 Future<ResultObjects> repeat_function(const FunctionOptions& options, Reader& arguments) {
   using Piece = PieceOf<Functions, F>;
   return submit_now<F>(options, decode_tuple<typename Piece::Arguments>(arguments))
-      .then([](typename Piece::R result) { return objects_in(result); });
+      .then([](typename Piece::R result) { return objects_in(result); });  // NOLINT(*-value-param)
 }
 
 }  // namespace detail

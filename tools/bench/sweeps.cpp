@@ -97,6 +97,7 @@ double spawn_rate() {
   unsigned processors = std::max(1U, std::thread::hardware_concurrency());
   double begun = seconds_now();
   std::vector<std::thread> threads;
+  threads.reserve(processors);
   for (unsigned i = 0; i < processors; ++i) {
     threads.emplace_back([] {
       char name[] = "/bin/true";

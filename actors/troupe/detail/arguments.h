@@ -102,7 +102,7 @@ std::chrono::nanoseconds time_until(std::int64_t limit);
 // to the parameters immediately, so they may be temporaries. It also waits for `turn`, and holds it until f
 // has returned or an argument has failed.
 template <auto M, class Turn, class Options, class F, class... A>
-auto when_there(Turn turn, Options options, F f, A&&... arguments) {
+auto when_there(Turn turn, Options options, F f, A&&... arguments) {  // NOLINT(*-value-param)
   using Parameters = typename MethodTraits<decltype(M)>::Arguments;
   using Result = typename Outcome<typename MethodTraits<decltype(M)>::Returned>::Value;
   static_assert(check_arguments<ValueOf<A&&>...>(static_cast<Parameters*>(nullptr)));
@@ -119,7 +119,7 @@ auto when_there(Turn turn, Options options, F f, A&&... arguments) {
   DuringMethods during_methods(!std::is_same_v<Turn, NoTurn> &&
                                ((is_waited<A> || shares_nothing<std::decay_t<A>>) && ...));
   auto futures = std::tuple_cat(future_of_turn(turn), taken(std::forward<A>(arguments))...);
-  auto plain = [&]<std::size_t... I>(std::index_sequence<I...>) {
+  auto plain = [&]<std::size_t... I>(std::index_sequence<I...>) {  // NOLINT(*-after-move): none was taken
     return std::make_tuple(keep(std::integral_constant<std::size_t, I>{}, std::forward<A>(arguments))...);
   }(std::index_sequence_for<A...>{});
   auto all = std::apply([](auto&... future) { return when_all(std::move(future)...); }, futures);

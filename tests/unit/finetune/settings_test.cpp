@@ -127,8 +127,8 @@ TEST_F(FinetuneSettings, RecordedSettingsAreReadBackUnchanged) {
   Config config = read(
       kMinimal, {"result=best", "lora={targets: q_proj, train_tokens: [a, b], merge: false}",
                  "data.loss=last_turn", "checkpoint_every=10m", "step_timeout=1.5s", "log_every=2",
-                 "optimizer={name: sgd, scale_lr_from_batch: 4, parameter_groups: [{patterns: '*.bias', "
-                 "weight_decay: 0}]}",
+                 ("optimizer={name: sgd, scale_lr_from_batch: 4, parameter_groups: [{patterns: '*.bias', "
+                  "weight_decay: 0}]}"),
                  "parallel={zero: 1, max_ranks: 4, hybrid_sharding: node, spread: true, bucket_size: 1MiB}"});
   Json recorded = describe_config(config);
   EXPECT_EQ(recorded["lora"]["train_tokens"].dump(), R"(["a","b"])");

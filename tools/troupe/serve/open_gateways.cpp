@@ -155,6 +155,7 @@ void wait_for_gateway(const Handle<Controller>& all, const std::string& node, bo
 // `troupe serve stop` keeps the deployments, but not the options of their gateways.
 void warn_of_open_deployments(const ControllerView& view, const std::string& node) {
   std::vector<std::string> names;
+  names.reserve(view.deployments.size());
   for (const auto& one : view.deployments) names.push_back(one.deployment.name);
   if (names.empty()) return;
   fmt::print(stderr,

@@ -114,6 +114,7 @@ int simulate(const SimulateOptions& options) {
   if (!trace->empty() && count_ended(replays.front()) == 0) return kFailed;
   if (!options.chart.empty()) {
     std::vector<Panel> panels;
+    panels.reserve(replays.size());
     for (std::size_t i = 0; i < replays.size(); ++i) panels.push_back({options.policies[i], &replays[i]});
     bool gpus = std::any_of(cluster.nodes.begin(), cluster.nodes.end(),
                             [](const Resources& node) { return node.units("gpu") > 0; });
