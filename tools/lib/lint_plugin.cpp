@@ -33,9 +33,7 @@ class ForeignNameFinder : public clang::RecursiveASTVisitor<ForeignNameFinder> {
     return check(use->getLocation(), named);
   }
   bool VisitTagTypeLoc(clang::TagTypeLoc use) { return check(use.getNameLoc(), use.getDecl()); }
-  bool VisitTypedefTypeLoc(clang::TypedefTypeLoc use) {
-    return check(use.getNameLoc(), use.getDecl());
-  }
+  bool VisitTypedefTypeLoc(clang::TypedefTypeLoc use) { return check(use.getNameLoc(), use.getDecl()); }
   bool VisitTemplateSpecializationTypeLoc(clang::TemplateSpecializationTypeLoc use) {
     return check(use.getTemplateNameLoc(), use.getTypePtr()->getTemplateName().getAsTemplateDecl());
   }
