@@ -33,7 +33,7 @@ function(troupe_batch target name)
     cmake_path(ABSOLUTE_PATH source OUTPUT_VARIABLE path)
     cmake_path(RELATIVE_PATH path BASE_DIRECTORY ${CMAKE_CURRENT_${tree}_DIR} OUTPUT_VARIABLE relative)
     if(NOT relative MATCHES "^(${FILES_regex})$" OR relative MATCHES "^(${EXCEPT_regex})$")
-      continue()  # Looking up the properties of every source for every batch would take most of the configuration's time.
+      continue()  # Only the sources that match need their properties looked up.
     endif()
     cmake_path(IS_PREFIX troupe_BINARY_DIR ${path} is_generated)
     get_source_file_property(options ${source} COMPILE_OPTIONS)

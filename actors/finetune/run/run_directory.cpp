@@ -13,6 +13,7 @@
 #include "actors/train/checkpoint/checkpoints.h"
 #include "actors/train/report/announce.h"
 #include "core/blobs/hash.h"
+#include "core/text/strings.h"
 #include "troupe/text.h"
 
 namespace troupe::finetune {
