@@ -16,6 +16,9 @@ class BankCase(ClusterCase):
     def setUp(self):
         super().setUp()
         self.start_cluster()
+        self.start_clients()
+
+    def start_clients(self):
         self.old, self.new = Client(self, 1), Client(self, 2)
 
     def start_cluster(self):
@@ -184,6 +187,12 @@ class StoppedActors(BankCase):
         self.assertEqual(self.states(), {})
         wait_until(lambda: not self.journals())
         self.assertEqual(self.balance(self.open(client=self.new)), 1000)
+
+
+class AnotherHead(BankCase):
+    def start_clients(self):
+        """The ID of an actor depends on the order in which the programs have connected, so there is only one."""
+        self.old = self.new = Client(self, 1)
 
     def test_another_head_deletes_no_journal(self):
         account = self.open()

@@ -23,15 +23,12 @@ as_root() {
   fi
 }
 
-# missing_packages LIST…: prints the lines that are not installed. Each LIST is a file in tools/lib with the names of packages.
+# missing_packages LIST…: prints the packages that are not installed. Each LIST is a file in tools/lib with the names of packages.
 missing_packages() {
-  local line name found names
-  while read -r line; do
-    case $line in ''|'#'*) continue ;; esac
-    IFS='|' read -ra names <<<"$line"
-    found=""
-    for name in "${names[@]}"; do if is_installed "$name"; then found=$name; break; fi; done
-    [ -n "$found" ] || echo "$line"
+  local name
+  while read -r name; do
+    case $name in ''|'#'*) continue ;; esac
+    is_installed "$name" || echo "$name"
   done < <(cat "${@/#/tools/lib/}")
 }
 
@@ -84,24 +81,13 @@ install_packages() {
 
 # install_debian_packages LIST…
 install_debian_packages() {
-  local missing line name names
+  local missing
   mapfile -t missing < <(missing_packages "$@")
   [ ${#missing[@]} -gt 0 ] || return 0
   command -v apt-get >/dev/null || fail "apt-get is not available; install these packages manually: ${missing[*]}"
   say "installing ${#missing[@]} packages"
   as_root apt-get update -qq
-  local chosen=() pick
-  for line in "${missing[@]}"; do
-    IFS='|' read -ra names <<<"$line"
-    pick=""
-    for name in "${names[@]}"; do
-      # A release may know a name that it cannot install.
-      if [[ $(apt-cache policy "$name" 2>/dev/null) =~ Candidate:\ [^\(] ]]; then pick=$name; break; fi
-    done
-    [ -n "$pick" ] || fail "package $line is not available in this Debian release"
-    chosen+=("$pick")
-  done
-  apt_install "${chosen[@]}"
+  apt_install "${missing[@]}"
 }
 
 # RUNLEVEL keeps services from starting, because each head starts its own Redis.
