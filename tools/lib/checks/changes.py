@@ -9,8 +9,8 @@ from pathlib import Path
 
 # The last commit at which `tools/test --all` passed.
 VERIFIED_COMMIT = "tools/lib/verified_commit"
-# The last commit at which all files passed the linters. It is the verified commit or a later one.
 EXEMPT = "tools/lib/lint_exempt"
+# Each file of this commit has passed the linters since it last changed. It is the verified commit or a later one.
 LINTED_COMMIT = "tools/lib/linted_commit"
 # In a build directory: the snapshot of the files with which the tests last passed.
 LAST_PASSED = "last_passed"

@@ -13,6 +13,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import threading
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import TypeVar
@@ -22,6 +23,8 @@ from checks.build_graph import Dependencies, Unit, read_units
 
 # Each version of clang-tidy adds checks and extends existing ones, so only one version can decide whether code is clean.
 CLANG_TIDY = "clang-tidy-22"
+CLANG = "clang++-22"
+PRECOMPILED = ".dir/cmake_pch.hxx"
 PLUGIN = "tools/lib/lint_plugin.cpp"
 # The default depth of the static analyzer triples the time.
 ANALYZER_LIMITS = ["-Xclang", "-analyzer-config", "-Xclang", "mode=shallow,max-nodes=20000"]
@@ -76,13 +79,13 @@ def gcc_directory(compiler: str) -> Path:
 
 
 def clang_flags(unit: Unit) -> list[str]:
-    """Omits what only g++ understands, including its precompiled header and the switches of its optimizer."""
+    """Omits what only g++ understands, and the options for code generation, which would prevent a shared precompiled header."""
     kept = [f"--gcc-install-dir={gcc_directory(unit.compiler)}"]
     for flag in unit.flags:
-        if flag.endswith("cmake_pch.hxx"):
+        if flag.endswith(PRECOMPILED):
             kept.pop()  # -include
         elif flag not in ("-fpch-preprocess", "-Winvalid-pch") and not flag.startswith(
-            ("--param", "-fno-", "-munroll-")
+            ("--param", "-fno-", "-munroll-", "-O", "-fPI")
         ):
             kept.append(flag)
     return kept
@@ -155,6 +158,23 @@ class CppLint:
         self.header_unit = next(unit for unit in self.units if unit.target == "header_flags")
         self.dependencies = Dependencies(TOP, files)
         self.version = clang_tidy_version()
+        self.precompiled: dict[str, Path] = {}
+        self.precompiled_lock = threading.Lock()
+
+    def parse_flags(self, unit: Unit) -> list[str]:
+        """Returns the flags for clang. It precompiles the same headers as the build, which saves a third of the time."""
+        header = next((flag for flag in unit.flags if flag.endswith(PRECOMPILED)), None)
+        if header is None:
+            return clang_flags(unit)
+        target = Path(header.removesuffix(PRECOMPILED)).name
+        with self.precompiled_lock:
+            if target not in self.precompiled:
+                owner = next(one for one in self.units if one.target == target and "-x" not in one.flags)
+                output = self.scratch / f"{target}.pch"
+                options = ["-w", "-fpch-instantiate-templates", "-x", "c++-header", header, "-o", str(output)]
+                subprocess.run([CLANG, *clang_flags(owner), *options], cwd=self.build, check=True)
+                self.precompiled[target] = output
+        return [*clang_flags(unit), "-include-pch", str(self.precompiled[target])]
 
     def run(self, command: list[str]) -> str:
         """Returns the findings."""
@@ -255,7 +275,7 @@ class CppLint:
         def check(unit: Unit) -> str:
             used = self.dependencies.with_dependencies(unit.sources) if self.thorough else unit.sources
             key = digest(["batch", self.version, *unit.sources], [PLUGIN, *used])
-            return self.cached(key, lambda: foreign_names(unit.path, clang_flags(unit), self.build))
+            return self.cached(key, lambda: foreign_names(unit.path, self.parse_flags(unit), self.build))
 
         return self.run_all("batches", check, batches)
 
@@ -296,7 +316,7 @@ class CppLint:
         command += [f"--load={build_plugin()}", str(joined)]
         if len(sources) > 1:  # A namespace alias that two of the files declare would count as unused.
             command.append("--checks=-misc-unused-alias-decls")
-        findings = self.run([*command, "--", *clang_flags(unit), *ANALYZER_LIMITS])
+        findings = self.run([*command, "--", *self.parse_flags(unit), *ANALYZER_LIMITS])
         findings = re.sub(re.escape(str(joined)) + r":(\d+):", lambda at: lines[int(at[1]) - 1][0], findings)
         joined.unlink()
         if names[0].startswith("tests/"):  # The preset `debug` compiles all other files without batches.
