@@ -1,6 +1,6 @@
 #include "actors/finetune/run/run_directory.h"
 
-#include <fmt/chrono.h>
+#include <fmt/format.h>
 
 #include <array>
 #include <ctime>
@@ -13,6 +13,7 @@
 #include "actors/train/checkpoint/checkpoints.h"
 #include "actors/train/report/announce.h"
 #include "core/blobs/hash.h"
+#include "core/text/local_time.h"
 #include "core/text/strings.h"
 #include "troupe/text.h"
 
@@ -81,7 +82,7 @@ RunDirectory::RunDirectory(const Config& config, std::string checkpoint_dir)
     : path_(config.output),
       checkpoint_dir_(std::move(checkpoint_dir)),
       overwrites_(config.overwrite),
-      data_history_{fmt::format("{:%Y-%m-%d}", fmt::localtime(std::time(nullptr)))} {
+      data_history_{text::format_local_time(std::time(nullptr)).substr(0, std::size("YYYY-MM-DD") - 1)} {
   for (const char* name : kProducts) {
     std::string product = fs::weakly_canonical(path_ / name).string() + "/";
     for (const auto& [kind, input] :

@@ -52,6 +52,8 @@ class ResponseParser final : public boost::beast::http::basic_parser<false> {
   void on_field_impl(boost::beast::http::field name, Text, Text value, ErrorCode&) override {
     if (name == boost::beast::http::field::content_type) part.type.assign(value.data(), value.size());
   }
+  // Only recent versions of Beast declare this function.
+  void on_trailer_field_impl(boost::beast::http::field, Text, Text, ErrorCode&) {}
   void on_header_impl(ErrorCode&) override {}
   void on_body_init_impl(const boost::optional<std::uint64_t>&, ErrorCode&) override {}
   std::size_t on_body_impl(Text body, ErrorCode&) override {
