@@ -33,6 +33,7 @@ UTILITIES = {
     "core/programs/elf_file.h",
     "core/text/csv.h",
     "core/text/json.h",
+    "core/text/local_time.h",
     "core/text/strings.h",
     "runtime/agent/visible_gpus.h",
     "runtime/environment/description.h",

@@ -1,6 +1,7 @@
 #include "actors/python/native/uploaded_directory.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <array>
 #include <cstdint>

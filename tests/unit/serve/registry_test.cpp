@@ -1,6 +1,7 @@
 #include "actors/serve/registry/registry.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
