@@ -45,7 +45,8 @@ class Reader {
       fail(
           "no header row with the columns job_id, num_gpu, submit_time and duration was found; the separator "
           "must be a comma, or a tab in a .tsv file");
-    if (!error_ && jobs_.empty()) fail("the file has no jobs after the header row");
+    if (!error_ && jobs_.empty())
+      fail("the file has no jobs after the header row, which must end with LF or CRLF");
     if (error_) return *error_;
     std::stable_sort(jobs_.begin(), jobs_.end(), [](const TraceJob& a, const TraceJob& b) {
       if (a.submitted != b.submitted) return a.submitted < b.submitted;
@@ -66,10 +67,10 @@ class Reader {
 
   void take(std::string_view row) {
     for (std::string& value : cells_) value = std::string(text::trim(value));
-    while (!cells_.empty() && cells_.back().empty()) cells_.pop_back();
-    if (cells_.empty()) return;
+    if (std::ranges::all_of(cells_, &std::string::empty)) return;
     if (columns_.empty()) return take_names(row);
     if (cells_ == names_) return;  // Concatenated files repeat the header.
+    while (cells_.back().empty()) cells_.pop_back();
     if (cells_.size() > names_.size())
       fail("the row has more cells than the header; quote values that contain a comma");
     TraceJob job;

@@ -38,6 +38,12 @@ TEST(TraceTest, SpreadsheetFilesAreRead) {
   }
 }
 
+TEST(TraceTest, AColumnWithoutANameIsIgnored) {
+  auto jobs = read_trace("job_id,num_gpu,submit_time,duration,\n1,1,0,10,rerun\n2,1,0,10,,\n", "t.csv");
+  ASSERT_TRUE(jobs) << jobs.error().message;
+  EXPECT_EQ(jobs->size(), 2u);
+}
+
 TEST(TraceTest, TitlesAndCapitalsAreRead) {
   auto jobs = read_trace("Jobs of May\nJob ID,NUM_GPU,Submit Time,Duration\na,0.5,1.250,1002.5\n", "t.csv");
   ASSERT_TRUE(jobs) << jobs.error().message;
@@ -64,7 +70,8 @@ TEST(TraceTest, AmbiguousValuesAreRejected) {
 TEST(TraceTest, ErrorsNameTheirLocation) {
   const std::string names = "job_id,num_gpu,submit_time,duration\n";
   EXPECT_EQ(wrong(""), "t.csv:1: the file is empty: expected a header row with the column names");
-  EXPECT_EQ(wrong(names), "t.csv:1: the file has no jobs after the header row");
+  EXPECT_EQ(wrong(names),
+            "t.csv:1: the file has no jobs after the header row, which must end with LF or CRLF");
   EXPECT_EQ(wrong("job_id,gpus\n1,2\n"), "t.csv:1: column num_gpu not found in \"job_id,gpus\"");
   EXPECT_EQ(wrong(names + "1,1,0,60\n2,x,0,60\n"), "t.csv:3: column num_gpu: expected a number, got \"x\"");
   EXPECT_EQ(wrong(names + "1,1,0\n"), "t.csv:2: column duration: expected a number, got \"\"");
