@@ -192,7 +192,10 @@ void RunDirectory::check_resumable(const Json& fixed, const Json& settings, std:
         path_.string(), last.at("batch_size").dump(), kHowToStartOver);
   if (first_step_ < steps) return;
   // The same settings may have been recorded in another form, such as with a key that has its default.
-  const Json recorded = describe_config(read_recorded_settings(last, path_ / "run.json"));
+  // The others are not read back, because a program can set values that a training file cannot have.
+  Json compared;
+  for (const char* name : {"model", "optimizer", "batch_size"}) compared[name] = last.at(name);
+  const Json recorded = describe_config(read_recorded_settings(compared, path_ / "run.json"));
   for (const char* name : {"optimizer", "batch_size"}) {
     const Json& before = recorded.at(name);
     if (before != settings.at(name))

@@ -1,5 +1,5 @@
 # torch_trainee as a user's project. tests/ecosystem/train builds it with the libtorch of PyPI.
-cmake_minimum_required(VERSION 3.20)
+cmake_minimum_required(VERSION 4.4)
 project(torch_trainee CXX)
 find_package(Troupe REQUIRED)
 add_executable(torch_trainee trainee.cpp emulated_device.cpp)

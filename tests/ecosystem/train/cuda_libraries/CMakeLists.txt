@@ -1,5 +1,5 @@
 # Like a program with libtorch, it is linked with cuDNN and NVRTC, but not with the parts that they load later.
-cmake_minimum_required(VERSION 3.20)
+cmake_minimum_required(VERSION 4.4)
 project(cuda_libraries CXX)
 find_package(Troupe REQUIRED)
 file(GLOB libraries ${TROUPE_TORCH_DIR}/../nvidia/*/lib/libcudnn.so.* ${TROUPE_TORCH_DIR}/../nvidia/*/lib/libnvrtc.so.*)

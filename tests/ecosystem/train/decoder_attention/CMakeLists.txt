@@ -1,5 +1,5 @@
 # Runs the attention of the decoder library on the emulated device.
-cmake_minimum_required(VERSION 3.20)
+cmake_minimum_required(VERSION 4.4)
 project(decoder_attention CXX)
 find_package(Troupe REQUIRED)
 set(top ${CMAKE_CURRENT_SOURCE_DIR}/../../../..)

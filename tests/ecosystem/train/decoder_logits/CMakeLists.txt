@@ -1,5 +1,5 @@
 # A user's project that computes logits with the decoder library.
-cmake_minimum_required(VERSION 3.20)
+cmake_minimum_required(VERSION 4.4)
 project(decoder_logits CXX)
 find_package(Troupe REQUIRED)
 add_executable(decoder_logits main.cpp)

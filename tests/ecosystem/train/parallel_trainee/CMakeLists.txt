@@ -1,5 +1,5 @@
 # A user's project that trains the decoder on a device mesh.
-cmake_minimum_required(VERSION 3.20)
+cmake_minimum_required(VERSION 4.4)
 project(parallel_trainee CXX)
 find_package(Troupe REQUIRED)
 add_executable(parallel_trainee main.cpp ../../../train/torch/emulated_device.cpp)
