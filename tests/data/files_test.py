@@ -96,6 +96,8 @@ class Files(unittest.TestCase):
             ("e.json", b'[{"text": "a"}]\n[{"text": "b"}]\n', "jq"),
             ("f.txt", "grün\nüber\n".encode("latin-1"), "windows-1252"),
             ("h.txt", b"one\rtwo\r", "mac2unix"),
+            ("i.csv", b'id,text\r1,"a\nb"\r2,c\r', "mac2unix"),
+            ("j.csv", b"text;price, EUR\na;1,5\nb;2,5\n", "read.separator"),
         ):
             with self.subTest(name):
                 self.assertIn(cause, probe("records", self.write(name, content), status=1))

@@ -378,6 +378,13 @@ class Data(unittest.TestCase):
             [{"bytes": Path("in.csv").read_bytes(), "path": "in.csv"}],
         )
 
+    def test_another_encoding_must_be_named(self):
+        for read, text in ((data.read_csv, "text\ngrün\n"), (data.read_json, '{"text": "grün"}\n')):
+            Path("wide").write_text(text, encoding="utf-16")
+            with self.assertRaisesRegex(ValueError, "the argument encoding in Python"):
+                read("wide").count()
+            self.assertEqual(read("wide", encoding="utf-16").take_all(), [{"text": "grün"}])
+
     def test_csv_files_that_differ(self):
         for name, text in {
             "month=01/a.csv": "id,x\n1,1\n",

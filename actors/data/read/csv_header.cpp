@@ -87,11 +87,13 @@ std::pair<std::size_t, std::size_t> table_shape(std::string_view text, Layout la
   return shape;
 }
 
-// Otherwise, a file with semicolons would be read as one column.
+// Otherwise, a file with semicolons would be read as one column, or be split at its decimal commas.
 void check_separator(std::string_view text, const Layout& layout) {
   if (layout.has_fixed_separator) return;
   for (char other : kCommonSeparators) {
-    if (table_shape(text, layout, other) <= table_shape(text, layout, layout.separator)) continue;
+    auto shape = table_shape(text, layout, other);
+    if (other == layout.separator || shape.first == 0 || shape < table_shape(text, layout, layout.separator))
+      continue;
     throw_invalid(
         "is read with the separator {0}, but its rows seem to use {1}; set the separator with read.separator "
         "in a pipeline file, ReadOptions().separator() in C++, or the delimiter of parse_options in Python",

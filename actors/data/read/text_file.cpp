@@ -42,8 +42,8 @@ void check_first_line(const File& file, std::string_view head) {
   if (head.substr(0, 2).find('\0') != head.npos)
     reject_file(file.path,
                 "is not UTF-8: line 1 has a NUL byte, as UTF-16 does; " + encoding_remedy("utf-16le"));
-  std::size_t first_return = head.find('\r');
-  if (head.find('\n') == head.npos && first_return != head.npos && first_return + 1 < head.size())
+  std::size_t after_returns = head.find_first_not_of('\r', head.find_first_of("\r\n"));
+  if (after_returns != head.npos && head[after_returns] != '\n')
     reject_file(file.path, "has CR line endings, but they must be LF or CRLF; convert it with mac2unix");
 }
 

@@ -20,7 +20,9 @@ ReadOptions read_input_keys(const settings::Section& read, ReadOptions options) 
     std::string separator = read.text("separator");
     if (separator.size() != 1 || separator.find_first_of("\"\r\n") == 0)
       read.fail(
-          fmt::format(R"(separator must be one ASCII character, such as ";" or "\t", got "{}")", separator),
+          fmt::format(
+              R"(separator must be one ASCII character, such as ";" or "\t" in double quotes, got '{}')",
+              separator),
           read.node("separator"));
     options.separator(separator[0]);
   }

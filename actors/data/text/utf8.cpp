@@ -24,8 +24,8 @@ std::size_t unfinished(std::string_view text) {
 
 std::string encoding_remedy(std::string_view example) {
   return fmt::format(
-      "if the file uses another encoding, set it, for example with ReadOptions().encoding(\"{}\") in C++ or "
-      "read.encoding in a pipeline file",
+      "if the file uses another encoding, set it, for example with ReadOptions().encoding(\"{}\") in C++, "
+      "read.encoding in a pipeline file, or the argument encoding in Python",
       example);
 }
 

@@ -139,9 +139,11 @@ def read_parquet(paths: Paths, *, columns: Sequence[str] | None = None, **option
     return dataset if columns is None else dataset.select_columns([*columns, *added])
 
 
-def read_json(paths: Paths, *, lines: bool = False, **options: Any) -> Dataset:
+def read_json(paths: Paths, *, lines: bool = False, encoding: str = "utf-8", **options: Any) -> Dataset:
     """Reads JSON Lines or an array of objects, which may be compressed."""
-    return _read("read_json", paths, "json", options, ["json", "jsonl", "ndjson"], HIVE)
+    return _read(
+        "read_json", paths, "json", options, ["json", "jsonl", "ndjson"], HIVE, encoding=_encoding(encoding)
+    )
 
 
 def read_text(
@@ -192,6 +194,7 @@ def _convert_cells(options: Any, inferred: Mapping[str, Any], kept: Sequence[str
 def read_csv(
     paths: Paths,
     *,
+    encoding: str = "utf-8",
     read_options: Any = None,
     parse_options: Any = None,
     convert_options: Any = None,
@@ -199,9 +202,12 @@ def read_csv(
 ) -> Dataset:
     """Reads CSV files.
 
-    The files are UTF-8 with commas, or with tabs if they are named .tsv, unless the options of pyarrow.csv
-    name another encoding or delimiter. The first rows give the types."""
+    The files have commas, or tabs if they are named .tsv, unless `parse_options` names another delimiter. The
+    first rows give the types."""
     settings: dict[str, Any] = {"separator": ord(parse_options.delimiter)} if parse_options else {}
+    settings["encoding"] = _encoding(encoding) or _encoding(
+        read_options.encoding if read_options else encoding
+    )
     for given, default, applied in (
         (read_options, csv.ReadOptions(), ("column_names", "encoding")),
         (parse_options, csv.ParseOptions(), ("delimiter", "newlines_in_values")),
@@ -218,7 +224,7 @@ def read_csv(
             },
         )
     if read_options:
-        settings |= {"column_names": read_options.column_names, "encoding": _encoding(read_options.encoding)}
+        settings["column_names"] = read_options.column_names
     cells = _read("read_csv", paths, "csv", options, (), HIVE, **settings)
     in_order = dataclasses.replace(
         cells._plan, settings={key: value for key, value in cells._plan.settings.items() if key != "seed"}
