@@ -14,7 +14,7 @@ import zipfile
 from collections.abc import Iterable
 from pathlib import Path
 
-from bundle import OPENED_BY_NAME, PRIVATE, Bundle, output_of
+from bundle import MAX_LIBSTDCXX, OPENED_BY_NAME, PRIVATE, Bundle, check_symbol_versions, output_of
 from notices import TOP, Notices
 from old_linkers import unmark_pushes
 
@@ -60,6 +60,8 @@ class Assembly:
         for extension in extensions:
             shutil.copy(extension, self.prefix)
             self.bundle.relocate_new_files()
+            for library in (self.prefix / PRIVATE).glob("*.so*"):
+                check_symbol_versions(library, MAX_LIBSTDCXX)
             tree = shutil.copytree(self.python_part, self.scratch / extension.name)
             metadata = tree / f"troupe_cluster-{self.version}.dist-info"
             (metadata / "entry_points.txt").unlink()

@@ -23,7 +23,9 @@ GLIBC_LIBRARIES = {
     "libutil.so.1",
 }
 OPENED_BY_NAME = {"libarchive.so.13"}
-MAX_GLIBC = (2, 28)
+MAX_GLIBC: dict[str, tuple[int, ...]] = {"GLIBC": (2, 28)}
+# The libstdc++ of manylinux_2_28, which a Python process may have loaded before the extension.
+MAX_LIBSTDCXX: dict[str, tuple[int, ...]] = {"CXXABI": (1, 3, 11), "GLIBCXX": (3, 4, 24)}
 
 
 def output_of(*command: object) -> str:
@@ -39,12 +41,12 @@ def is_elf(path: Path) -> bool:
         return file.read(4) == b"\x7fELF"
 
 
-def check_glibc_version(path: Path) -> None:
-    for version in re.findall(r"Name: GLIBC_([0-9.]+) +Flags", output_of("readelf", "--version-info", path)):
-        if tuple(map(int, version.split("."))) > MAX_GLIBC:
-            raise SystemExit(
-                f"{path} needs GLIBC_{version}, but at most {'.'.join(map(str, MAX_GLIBC))} is allowed"
-            )
+def check_symbol_versions(path: Path, limits: dict[str, tuple[int, ...]]) -> None:
+    needs = re.findall(r"Name: (\w+)_([0-9.]+) +Flags", output_of("readelf", "--version-info", path))
+    for name, version in needs:
+        if name in limits and tuple(map(int, version.split("."))) > limits[name]:
+            allowed = ".".join(map(str, limits[name]))
+            raise SystemExit(f"{path} needs {name}_{version}, but at most {allowed} is allowed")
 
 
 def private_name(soname: str) -> str:
@@ -103,7 +105,7 @@ class Bundle:
         path.chmod(0o755)
         output_of("strip", "--strip-unneeded", path)
         self.remove_build_paths(path)
-        check_glibc_version(path)
+        check_symbol_versions(path, MAX_GLIBC)
         for needed in set(output_of("patchelf", "--print-needed", path).split()) - GLIBC_LIBRARIES:
             is_own = (path.parent / needed).exists() and path.parent / needed not in self.sources
             if not is_own and (name := self.add_library(needed).name) != needed:
