@@ -58,7 +58,7 @@ install_chart_library() {
 
 # Installs the environment, and makes this shell build with it.
 use_toolchain() {
-  local packages
+  local packages bundle
   [ "$(uname -m)" = x86_64 ] || fail "the conda-forge environment is locked for x86_64, got $(uname -m); build on Debian 12 or 13 with GCC 16 and CMake 4.4"
   mapfile -t packages < <(grep -v '^#' tools/portable/environment.lock)
   conda_environment "$toolchain" "${packages[@]}"
@@ -67,5 +67,9 @@ use_toolchain() {
   export PATH=$toolchain/bin:$PATH PYTHONNOUSERSITE=1
   # Another environment or a loaded module may have set these for its own compiler.
   unset CC CXX CFLAGS CXXFLAGS CPPFLAGS LDFLAGS CPATH C_INCLUDE_PATH CPLUS_INCLUDE_PATH LIBRARY_PATH CMAKE_PREFIX_PATH PKG_CONFIG_PATH
+  # conda-forge's pip would ignore the system's certificate authorities, which may include that of a proxy or a mirror.
+  for bundle in /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt; do
+    [ ! -f "$bundle" ] || export SSL_CERT_FILE=${SSL_CERT_FILE:-$bundle}
+  done
   install_chart_library
 }
