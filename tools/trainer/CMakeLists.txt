@@ -5,6 +5,7 @@
 # contains, so that it reaches other nodes.
 cmake_minimum_required(VERSION 4.4)
 project(troupe_trainer CXX)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # There are no modules, and the scan would preprocess every file again.
 find_package(Troupe REQUIRED)
 troupe_find_libtorch()
 if(NOT TROUPE_TORCH_LIBRARIES)
