@@ -90,10 +90,12 @@ std::pair<std::size_t, std::size_t> table_shape(std::string_view text, Layout la
 // Otherwise, a file with semicolons would be read as one column, or be split at its decimal commas.
 void check_separator(std::string_view text, const Layout& layout) {
   if (layout.has_fixed_separator) return;
+  const auto own_shape = table_shape(text, layout, layout.separator);
   for (char other : kCommonSeparators) {
-    auto shape = table_shape(text, layout, other);
-    if (other == layout.separator || shape.first == 0 || shape < table_shape(text, layout, layout.separator))
-      continue;
+    const auto shape = table_shape(text, layout, other);
+    // Commas are common in sentences and in numbers, so a comma loses a tie, and a tab wins it.
+    bool fits_better = layout.separator == ',' ? shape >= own_shape : shape > own_shape;
+    if (other == layout.separator || shape.first == 0 || !fits_better) continue;
     throw_invalid(
         "is read with the separator {0}, but its rows seem to use {1}; set the separator with read.separator "
         "in a pipeline file, ReadOptions().separator() in C++, or the delimiter of parse_options in Python",
