@@ -74,7 +74,9 @@ std::string joined(const std::vector<const char*>& names) {
 
 std::string suggestion(const std::string& wrong, const std::vector<std::string>& candidates) {
   std::string best;
-  std::size_t min = std::min<std::size_t>(3, wrong.size());
+  // Two edits turn a short word into an unrelated one, such as "ship" into "pip".
+  const std::size_t letters = wrong.size() - std::min(wrong.find_first_not_of('-'), wrong.size());
+  std::size_t min = std::min<std::size_t>(letters < 6 ? 2 : 3, letters);
   for (const auto& one : candidates) {
     bool has_swapped_letters = std::is_permutation(wrong.begin(), wrong.end(), one.begin(), one.end());
     if (std::size_t d = has_swapped_letters ? 1 : distance(wrong, one); d < min) {
