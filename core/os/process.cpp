@@ -261,7 +261,10 @@ Result<std::string> find_program(const std::string& program) {
 std::string own_executable() {
   char path[4096];
   ssize_t n = ::readlink("/proc/self/exe", path, sizeof path);
-  return n > 0 ? std::string(path, static_cast<std::size_t>(n)) : "";
+  std::string_view link(path, n > 0 ? static_cast<std::size_t>(n) : 0);
+  constexpr std::string_view kReplaced = " (deleted)";  // The kernel appends this once the file is unlinked.
+  if (link.ends_with(kReplaced)) link.remove_suffix(kReplaced.size());
+  return std::string(link);
 }
 
 int threads_of_this_process() { return std::max(1, status_field("self", "Threads:")); }

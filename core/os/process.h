@@ -51,7 +51,7 @@ std::string describe_exit(int wait_status);
 // The executable that a shell would run for `program`; not_found names it.
 Result<std::string> find_program(const std::string& program);
 
-// This process's own executable, also when it has been replaced on disk.
+// The path that this process was executed from. After an upgrade, the file there is the new build.
 std::string own_executable();
 
 // Whether a debugger holds it.

@@ -83,12 +83,6 @@ Result<void> confine_task(const Launch& launch) {
       .apply({cpus, true, static_cast<std::uint64_t>(launch.memory_limit), launch.denied_devices});
 }
 
-std::string installed_executable() {
-  constexpr std::string_view kReplaced = " (deleted)";
-  std::string path = own_executable();
-  return path.ends_with(kReplaced) ? path.substr(0, path.size() - kReplaced.size()) : path;
-}
-
 Result<std::string> locate_command(Launch& launch) {
   if (launch.command.empty()) return Error(ErrorKind::invalid_argument, "the command is empty");
   std::string workdir = launch.tree.empty() ? launch.workdir : launch.tree_parent + kWorkDirectory;
@@ -111,7 +105,7 @@ Result<std::string> locate_command(Launch& launch) {
   // The jobs of workflows and sweeps store the submitter's `troupe`, which an upgrade may have moved.
   if (std::string& program = launch.command.front(); launch.image.empty() && program.starts_with('/') &&
                                                      program.ends_with("/troupe") && !find_program(program))
-    program = installed_executable();
+    program = own_executable();
   yield_to_nccl_configuration(launch.environment);
   describe_environment(launch);
   auto wrapped = wrap_command(launch, workdir);

@@ -15,9 +15,6 @@ namespace troupe::node_tasks {
 // Creates the task's cgroups, if it has any.
 Result<void> confine_task(const Launch& launch);
 
-// Returns the path of this node's `troupe`. After an upgrade, that is the path of the new executable.
-std::string installed_executable();
-
 // Enters the working directory, wraps the command for --pip and --image, and returns the path of the program
 // that a shell would run there.
 Result<std::string> locate_command(Launch& launch);

@@ -9,7 +9,6 @@
 
 #include "core/os/process.h"
 #include "runtime/agent/tasks/task_files.h"
-#include "runtime/supervisor/job_command.h"
 
 namespace troupe::node_tasks {
 namespace {
@@ -21,7 +20,7 @@ constexpr std::string_view kRestorePath =
 
 Result<void> prepare_slurm_directory(Launch& launch) {
   if (!launch.slurm) return {};
-  const std::string executable = installed_executable();
+  const std::string executable = own_executable();
   const std::string directory = launch.tree_parent + kSlurmDirectory;
   FileAccessAs as_owner(launch.account);
   std::error_code error;

@@ -185,7 +185,9 @@ class Zygote {
     options.arguments = arguments_;
     if (program_.empty()) {
       options.executable = own_executable();
-      if (options.executable.ends_with(" (deleted)")) options.executable = "/proc/self/exe";
+      std::error_code missing;
+      if (!std::filesystem::equivalent(options.executable, "/proc/self/exe", missing))
+        options.executable = "/proc/self/exe";
       options.arguments.insert(options.arguments.begin(), program_arg0_);
       options.directory = initial_directory;
     }
