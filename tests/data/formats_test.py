@@ -76,8 +76,9 @@ class Formats(unittest.TestCase):
                 self.assertEqual(records(self.write("notes", "\n".join(lines))).texts, lines)
         self.assertEqual(records("--as-text", self.write("raw", JSON_LINES)).texts, JSON_LINES.splitlines())
 
-    def test_nonfinite_numbers_cannot_drop_a_record(self):
-        values = [float("nan"), float("inf"), float("-inf"), [float("nan")]]
+    def test_other_fields_cannot_drop_a_record(self):
+        values = [float("nan"), float("inf"), float("-inf"), [float("nan")], 2**127, -(2**200)]
+        values += ["cut \ud83d", "\ude00\\ud83d", ["\ud83d\ud83d"]]
         text = "NaN 12345 \\ud83d \U0001f600"
         read = records(
             self.write(
@@ -85,11 +86,6 @@ class Formats(unittest.TestCase):
             )
         )
         self.assertEqual(read.texts, [text] * len(values))
-
-    def test_huge_integers_and_unpaired_surrogates_are_malformed(self):
-        lines = [json.dumps({"other": value, "text": "a"}) for value in (2**127, "cut \ud83d", 1, 2, 3)]
-        read = records(self.write("a.jsonl", "\n".join(lines)))
-        self.assertEqual((read.texts, read.report["broken"]), (["a"] * 3, 2))
 
     def test_invalid_json_is_still_malformed(self):
         lines = [

@@ -45,6 +45,8 @@ class Steps(PipelineCase):
     def test_values_pass_through_cpp_and_python_unchanged(self):
         record = {"id": 2, "low": -(2**63), "high": 2**64 - 1, "inf": -math.inf, "float": 1.0}
         record |= {
+            "big": 2**100,
+            "half": "\ud83d",
             "tiny": 1e-300,
             "nested": {"z": [None, True, {}], "a": "\u2028\0\U0001f408"},
             "nan": math.nan,

@@ -22,7 +22,7 @@ SCALARS = [
     [True, False],
     ["", "null", "1", '{"a": 1}', "2024-01-02", "caf\u00e9\n\0\U0001f408"],
     [{"$bytes": "AP8="}, {"$bytes": ""}],
-    [{"$bytes": "not Base64"}, {}],
+    [2**70, "\ud83d", {"$bytes": "not Base64"}, {}],
 ]
 
 

@@ -13,7 +13,6 @@
 #include "actors/data/read/record_json.h"
 #include "actors/data/steps/fields.h"
 #include "actors/data/text/utf8.h"
-#include "actors/support/nonfinite_json.h"
 #include "tests/fuzz/memory_file.h"
 #include "tests/fuzz/target.h"
 #include "troupe/errors.h"
@@ -124,7 +123,7 @@ void check_fields(const std::string& json, Format format) {
   }
   std::string written = data::dump_json(record);
   require(written.find('\n') == std::string::npos, "a record is written as one line");
-  require(data::Record::accept(quote_nonfinite(written)), "a written record is valid for Python");
+  require(data::Record::accept(data::tag_python_values(written)), "a written record is valid for Python");
   require(data::dump_json(data::parse_json(written)) == written, "a written record reads back unchanged");
   if (!record.is_object()) return;
   apply_field_steps(record);

@@ -6,7 +6,6 @@
 #include "actors/data/read/record_json.h"
 #include "actors/data/read/records.h"
 #include "actors/data/text/utf8.h"
-#include "actors/support/nonfinite_json.h"
 
 namespace troupe::data {
 namespace {
@@ -23,11 +22,12 @@ std::string read_text(simdjson::dom::parser& parser, std::string_view line, cons
   simdjson::dom::element record, value;
   if (!is_utf8(line)) return {};  // Invalid UTF-8 is reported later, as it is for plain text.
   auto error = parser.parse(line.data(), line.size()).get(record);
-  if (error != simdjson::SUCCESS) error = parser.parse(quote_nonfinite(line, "[\"", "\"]")).get(record);
+  const bool is_tagged = error != simdjson::SUCCESS;
+  if (is_tagged) error = parser.parse(tag_python_values(line)).get(record);
   if (error != simdjson::SUCCESS) {
     bool is_part = line.find_first_not_of("[]{},") == line.npos;
     return is_part ? "the line is part of a multi-line JSON value; use `jq -c` to write one record per line"
-                   : describe_json_error(error);
+                   : fmt::format("invalid JSON: {}", simdjson::error_message(error));
   }
   if (record.is_array()) return "the line is a JSON array; use `jq -c .[]` to write one record per line";
   if (!record.is_object()) return "the line is not a JSON object";
@@ -40,7 +40,9 @@ std::string read_text(simdjson::dom::parser& parser, std::string_view line, cons
         names.empty() ? "none" : names);
   }
   std::string_view found;
-  if (value.get(found) != simdjson::SUCCESS) return fmt::format("the field \"{}\" is not a string", column);
+  if (value.get(found) != simdjson::SUCCESS)
+    return fmt::format("the field \"{}\" is not a string{}", column,
+                       is_tagged ? ", or contains an unpaired surrogate" : "");
   text = found;
   return {};
 }

@@ -10,6 +10,7 @@
 
 #include "actors/data/text/utf8.h"
 #include "actors/support/nonfinite_json.h"
+#include "core/text/strings.h"
 #include "troupe/text.h"
 
 namespace troupe::data {
@@ -18,6 +19,7 @@ namespace {
 namespace dom = simdjson::dom;
 
 constexpr std::string_view kBytesKey = "$bytes";
+constexpr std::uint8_t kRawJsonSubtype = 'j';
 // Looking for a repeated key takes quadratic time, so larger objects keep both values.
 constexpr std::size_t kMaxCheckedFields = 256;
 
@@ -34,7 +36,7 @@ std::optional<Record> decode_base64(std::string_view text) {
 }
 
 // The tag is random, so that no object in the data is mistaken for a tagged value.
-std::string_view nonfinite_tag() {
+std::string_view raw_json_tag() {
   static const std::string tag = [] {
     std::random_device random;
     return fmt::format("{:08x}{:08x}{:08x}", random(), random(), random());
@@ -42,16 +44,35 @@ std::string_view nonfinite_tag() {
   return tag;
 }
 
-Record decode_nonfinite(std::string_view text) {
+Record decode_raw_json(std::string_view text) {
+  if (!is_nonfinite(text)) return Record::binary({text.begin(), text.end()}, kRawJsonSubtype);
   if (text == "NaN") return std::nan("");
   return text.starts_with('-') ? -HUGE_VAL : HUGE_VAL;
+}
+
+// Turns each escape of a surrogate into that of another code point.
+std::string without_surrogates(std::string json) {
+  for (std::size_t at = 0; (at = json.find("\\u", at)) != json.npos; at += 2)
+    if (json[at + 2] == 'd' || json[at + 2] == 'D') json[at + 2] = '0';
+  return json;
+}
+
+// Returns whether Python's json module reads the token, although the parser rejects it.
+bool is_only_for_python(std::string_view token) {
+  thread_local dom::parser parser;
+  auto parses = [](std::string_view json) {
+    return parser.parse(json.data(), json.size()).error() == simdjson::SUCCESS;
+  };
+  if (token.starts_with('"')) return !parses(token) && parses(without_surrogates(std::string(token)));
+  std::string_view digits = token.substr(token.starts_with('-') ? 1 : 0);
+  return is_nonfinite(token) || (text::is_digits(digits) && !digits.starts_with('0') && !parses(token));
 }
 
 Record to_record(dom::element value, bool has_tags);
 
 Record object_to_record(dom::object object, bool has_tags) {
   if (std::string_view text; object.size() == 1) {
-    if (has_tags && object[nonfinite_tag()].get(text) == simdjson::SUCCESS) return decode_nonfinite(text);
+    if (has_tags && object[raw_json_tag()].get(text) == simdjson::SUCCESS) return decode_raw_json(text);
     if (object[kBytesKey].get(text) == simdjson::SUCCESS)
       if (auto bytes = decode_base64(text)) return std::move(*bytes);
   }
@@ -115,17 +136,14 @@ Record parse_json(std::string_view json) {
   dom::element root;
   auto error = parser.parse(json.data(), json.size()).get(root);
   if (error == simdjson::SUCCESS) return to_record(root, false);
-  error = parser.parse(quote_nonfinite(json, fmt::format("{{\"{}\":\"", nonfinite_tag()), "\"}")).get(root);
-  if (error != simdjson::SUCCESS) throw MalformedRecord(describe_json_error(error));
+  error = parser.parse(tag_python_values(json)).get(root);
+  if (error != simdjson::SUCCESS)
+    throw MalformedRecord(fmt::format("invalid JSON: {}", simdjson::error_message(error)));
   return to_record(root, true);
 }
 
-std::string describe_json_error(int simdjson_error) {
-  auto error = static_cast<simdjson::error_code>(simdjson_error);
-  std::string message = fmt::format("invalid JSON: {}", simdjson::error_message(error));
-  if (error == simdjson::NUMBER_ERROR) message += "; an integer beyond 64 bits must be a string";
-  if (error == simdjson::STRING_ERROR) message += "; look for an invalid escape or an unpaired surrogate";
-  return message;
+std::string tag_python_values(std::string_view json) {
+  return quote_tokens(json, is_only_for_python, fmt::format(R"({{"{}":)", raw_json_tag()), "}");
 }
 
 void append_json(const Record& value, std::string& to) {
@@ -145,7 +163,8 @@ void append_json(const Record& value, std::string& to) {
   } else if (value.is_binary()) {
     const auto& binary = value.get_binary();
     std::string_view bytes(reinterpret_cast<const char*>(binary.data()), binary.size());
-    to += bytes_as_json(bytes);
+    bool is_raw = binary.has_subtype() && binary.subtype() == kRawJsonSubtype;
+    to += is_raw ? std::string(bytes) : bytes_as_json(bytes);
   } else if (value.is_number_float()) {
     append_double(value.get<double>(), to);
   } else if (value.is_number_unsigned()) {

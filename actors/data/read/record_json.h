@@ -1,7 +1,7 @@
 // Converts between records and the JSON that Python's json module reads and writes. Thread-safe.
 //
 // That JSON can have NaN and Infinity, and {"$bytes": BASE64} stands for binary data. Integers beyond 64 bits
-// and strings with unpaired surrogates are malformed.
+// and strings with unpaired surrogates are kept as opaque binary values, and are written back unchanged.
 #pragma once
 
 #include <stdexcept>
@@ -18,7 +18,8 @@ struct MalformedRecord : std::runtime_error {
 };
 
 Record parse_json(std::string_view json);  // Throws MalformedRecord.
-std::string describe_json_error(int simdjson_error);
+// Wraps each of those values, except binary data, in an object, so that a strict parser accepts it.
+std::string tag_python_values(std::string_view json);
 // These throw MalformedRecord for invalid UTF-8.
 void append_json(const Record& value, std::string& to);
 std::string dump_json(const Record& value);
