@@ -208,8 +208,10 @@ class AnotherHead(BankCase):
         self.node = self.start_node("--name", "n1")
         self.assertEqual(self.open(client=Client(self, 1)), account)
         self.call("troupe", "durable", "delete", "account")
-        wait_until(lambda: self.journals() == [journal])
-        wait_until(lambda: f"keeping the journal {journal.parent}" in self.node.output())
+        wait_until(lambda: set(self.journals()) <= {journal})
+        kept = f"keeping the journal {journal.parent}"
+        wait_until(lambda: kept in self.node.output() or not journal.exists())
+        self.assertEqual(self.journals(), [journal])
         self.call("troupe", "down")
         self.finish(self.node)
 
