@@ -74,14 +74,16 @@ struct CallTurn::State {
   std::shared_ptr<CallSlot> slot;
 };
 
-CallTurn::CallTurn(const std::shared_ptr<ActorRef>& actor) {
+CallTurn::CallTurn(const std::shared_ptr<ActorRef>& actor, bool is_ordered) {
   if (!actor) throw_failure(Error(ErrorKind::invalid_argument, "cannot call a method on an empty handle"));
   Lane& lane = calling_lane();
   auto turn = Ref<FutureState<void>>::adopt(new FutureState<void>(lane));
   turn->value.emplace();
   auto slot = std::make_shared<CallSlot>(
       CallSlot{Ref<CallState>::share(turn.get()), Ref<CallState>::share(current().result)});
-  state_ = std::make_shared<State>(lane, actor, current_caller(Lane::current() != nullptr), std::move(slot));
+  CallerId caller = is_ordered ? current_caller(Lane::current() != nullptr)
+                               : CallerId{reinterpret_cast<std::uintptr_t>(slot.get()), ~std::uint64_t{0}};
+  state_ = std::make_shared<State>(lane, actor, caller, std::move(slot));
   run_on(lane, [state = state_] {
     Route& route = state->actor->route(state->lane);
     if (!route.held) route.held = std::make_unique<HeldCalls>();

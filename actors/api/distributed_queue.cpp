@@ -185,6 +185,7 @@ void pop_from_queue(const Handle<QueueActor>& queue, std::size_t max_items, Queu
   if (max_items == 0) throw_failure(Error(ErrorKind::invalid_argument, "max_items must be >= 1, got 0"));
   RequestTicket ticket = new_request_ticket();
   auto call = queue.call<&QueueActor::pop>(ticket, std::uint64_t{max_items}, timeout).release();
+  call->cancel_at_exit();
   Promise<void> interest;
   auto followed = interest.future().release();
   result->follow(followed.get());

@@ -95,7 +95,9 @@ const LibraryClasses<SemaphoreActor> semaphore_class;
 class DistributedSemaphore::Permit::Lease {
  public:
   explicit Lease(Handle<SemaphoreActor> semaphore)
-      : semaphore_(std::move(semaphore)), hold_(semaphore_.call<&SemaphoreActor::hold>(ticket_)) {}
+      : semaphore_(std::move(semaphore)), hold_(semaphore_.call<&SemaphoreActor::hold>(ticket_)) {
+    hold_.state()->cancel_at_exit();
+  }
   Lease(const Lease&) = delete;
   Lease& operator=(const Lease&) = delete;
   // Unlike the cancellation, the call keeps its order with this thread's later calls.
@@ -142,6 +144,7 @@ Future<DistributedSemaphore::Permit> DistributedSemaphore::request(
   permit.lease_ = std::make_unique<Permit::Lease>(actor_);
   auto granted =
       actor_.call<&SemaphoreActor::acquire>(permit.lease_->ticket(), std::uint64_t{count}, timeout);
+  granted.state()->cancel_at_exit();
   return std::move(granted).then([permit = std::move(permit), timeout](bool is_granted) mutable {
     if (!is_granted && !timeout)
       throw_failure(Error(ErrorKind::unavailable, "the connection to the semaphore was lost"));

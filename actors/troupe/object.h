@@ -40,8 +40,9 @@
 
 namespace troupe {
 
-// How long a put waits for room, and a get for the object, unless told otherwise.
-inline constexpr std::chrono::milliseconds kObjectPatience{60'000};
+// The default timeout of put and get, which never expires: spilling, copying and recomputing can take any
+// time, and they fail by themselves if they cannot finish.
+inline constexpr std::chrono::milliseconds kObjectPatience = std::chrono::years(100);
 
 template <class T>
 class Object;

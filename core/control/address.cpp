@@ -188,11 +188,10 @@ void tune_connection(int fd) {
     ::setsockopt(fd, level, option, &value, sizeof value);
   };
   set(IPPROTO_TCP, TCP_NODELAY, 1);
-  // Idle: asked after 5 s, then every 2 s, five times. With data under way: given up on as late.
+  // An idle peer is asked after 5 s and then every 2 s. The user timeout decides when to give up.
   set(SOL_SOCKET, SO_KEEPALIVE, 1);
   set(IPPROTO_TCP, TCP_KEEPIDLE, 5);
   set(IPPROTO_TCP, TCP_KEEPINTVL, 2);
-  set(IPPROTO_TCP, TCP_KEEPCNT, 5);
   set(IPPROTO_TCP, TCP_USER_TIMEOUT, kSilentPeerMs);
 }
 

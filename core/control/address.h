@@ -38,7 +38,7 @@ bool is_denied(const std::string& path);
 // For both ends of a TCP connection: small messages leave at once, and a peer whose machine is gone without a
 // word shows as the end of the connection within kSilentPeerMs; it ends with this process, whatever that
 // forked.
-inline constexpr int kSilentPeerMs = 15'000;
+inline constexpr int kSilentPeerMs = 30'000;
 void tune_connection(int fd);
 Result<void> connect_result(int fd, const Address& address);
 

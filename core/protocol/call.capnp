@@ -44,6 +44,8 @@ struct Frame {
     gone @15 :Common.Failure;     # reply: that incarnation does not live here (any more); the call did not run
     spent @20 :UInt32;      # that slot of the object store was lent with a message, and is not read any more
     probe @21 :List(Hop);   # these wait, each for the next and the last for call `id`: is there a cycle?
+    release @23 :Void;      # The caller is exiting, and the end of the link must not cancel call `id`.
+                            # The callee returns the frame as a receipt.
   }
   number @16 :CallNumber;   # of a call to a durable actor, else null
   refs @18 :Bool;           # args, value or item end with references (runtime/objects/travel.h)

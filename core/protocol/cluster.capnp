@@ -255,6 +255,8 @@ interface Membership {
   leave @5 (noticeMs :Int64) -> ();  # cancellable
   # The node is about to end: answered when its actors have left, or the time is over.
   checkJournals @6 (journals :List(JournalId)) -> (fates :List(JournalFate));  # Returns one fate for each journal.
+  printed @7 (job :UInt64) -> ();  # cancellable
+  # Answered when the job's driver, if it has one, has printed the output that was reported before.
 }
 
 # Every cluster numbers its actors from 1, so only the random key ties a journal to the cluster that owns it.
@@ -337,6 +339,7 @@ interface Session {
   # One-way messages of a remote function were lost, and nothing has handled that.
   pendingMessages @26 () -> (pending :PendingMessages, loss :Text);  # cancellable
   # For a driver that is about to exit: the messages from its workers to actors whose state outlives the job.
+  endsWithJob @27 (actor :UInt64) -> (ends :Bool);  # Whether no state of the actor outlives the asking driver's job.
 }
 
 struct GroupRank { actor @0 :UInt64; incarnation @1 :UInt32; process @2 :UInt64; node @3 :UInt64; }

@@ -44,7 +44,6 @@ class HeadServer {
         0 * kj::SECONDS;                   // how often to look whether another head has the store; 0: never
     kj::Duration retry = 1 * kj::SECONDS;  // of commands an agent could not carry out
     std::size_t most_waiting = 100'000;    // requests that wait for the store
-    std::size_t most_output = 10'000;      // lines that wait for one driver
     std::string address;                   // shown in status
     std::string version;
     std::uint16_t dashboard = 0;  // its port, shown to those who ask; 0: there is none

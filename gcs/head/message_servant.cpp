@@ -50,6 +50,14 @@ kj::Promise<void> SessionServant::lostMessages(LostMessagesContext context) {
   return kj::READY_NOW;
 }
 
+kj::Promise<void> SessionServant::endsWithJob(EndsWithJobContext context) {
+  // The head may not have received the spawn of an actor that it does not know.
+  ActorId actor{context.getParams().getActor()};
+  context.getResults().setEnds(head().core().actor(actor) != nullptr &&
+                               !has_state_after(head().core(), actor, job_));
+  return kj::READY_NOW;
+}
+
 kj::Promise<void> SessionServant::pendingMessages(PendingMessagesContext context) {
   constexpr auto kWorkerTimeout = 1 * kj::SECONDS;
   if (head().core().job(job_) == nullptr) return kj::READY_NOW;

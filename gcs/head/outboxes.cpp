@@ -208,20 +208,12 @@ ClientOutbox::ClientOutbox(HeadState& head, ProcessId process, std::uint64_t gen
 void ClientOutbox::changed(ActorState state) { states_.add(std::move(state)); }
 
 void ClientOutbox::output(Output output) {
-  std::size_t most = head_.options().most_output;
-  if (lines_ + output.lines.size() > most) {
-    std::size_t keep = most - std::min(most, lines_);
-    output.dropped += output.lines.size() - keep;
-    output.lines.resize(keep);
-  }
   if (output.lines.empty() && !output_.empty() && output_.back().process == output.process &&
       output_.back().is_error == output.is_error) {
     output_.back().dropped += output.dropped;
     if (!output.unfinished.empty()) output_.back().unfinished = std::move(output.unfinished);
     return;
   }
-  if (output_.size() >= most) return;
-  lines_ += output.lines.size();
   output_.push_back(std::move(output));
 }
 
@@ -275,7 +267,6 @@ void ClientOutbox::flush() {
   if (!output_.empty() && !printing_) {
     Output next = std::move(output_.front());
     output_.pop_front();
-    lines_ -= next.lines.size();
     auto request = client_.outputRequest();
     request.setProcess(next.process.value);
     request.setNode(text(next.node));

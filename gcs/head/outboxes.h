@@ -90,9 +90,8 @@ class ClientOutbox {
   std::uint64_t generation_;
   wire::JobClient::Client client_;
   UpdateQueue<ActorState> states_;
-  std::deque<Output> output_;
-  std::size_t lines_ = 0;
-  bool changing_ = false;  // one call at a time; what comes meanwhile is merged
+  std::deque<Output> output_;  // The nodes bound it, because they wait for when_printed().
+  bool changing_ = false;      // one call at a time; what comes meanwhile is merged
   bool printing_ = false;
   std::vector<kj::Own<kj::PromiseFulfiller<void>>> when_printed_;
   kj::TaskSet tasks_;

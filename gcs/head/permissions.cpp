@@ -31,8 +31,8 @@ PermissionRules list_permission_rules() {
   allow(Audience::members, {"missing", "add", "read", "keep", "drop"});
 
   served = capnp::Schema::from<wire::TaskMembership>();
-  allow(Audience::cluster, {"report", "heartbeat", "workerSession", "unknownActors", "checkJournals", "nodes",
-                            "leave", "reportTasks", "reportFaults", "checkClaim"});
+  allow(Audience::cluster, {"report", "heartbeat", "printed", "workerSession", "unknownActors",
+                            "checkJournals", "nodes", "leave", "reportTasks", "reportFaults", "checkClaim"});
 
   served = capnp::Schema::from<wire::ObservedSession>();
   allow(Audience::members, {"spawn",          "resolve",      "find",          "kill",
@@ -41,7 +41,8 @@ PermissionRules list_permission_rules() {
                             "limits",         "flushOutput",  "leave",         "why",
                             "takeOver",       "lend",         "giveWay",       "gangCreate",
                             "gangAwait",      "gangRemove",   "retainProgram", "observe",
-                            "stateToRestore", "keptMessages", "lostMessages",  "pendingMessages"});
+                            "stateToRestore", "keptMessages", "lostMessages",  "pendingMessages",
+                            "endsWithJob"});
 
   served = capnp::Schema::from<wire::UsersAdmin>();
   allow(Audience::anyone,

@@ -195,6 +195,13 @@ kj::Promise<void> MembershipServant::report(ReportContext context) {
   return head().ask([](RequestId request) { return Acknowledge{request}; }).ignoreResult();
 }
 
+kj::Promise<void> MembershipServant::printed(PrintedContext context) {
+  allow_cancellation(context);
+  const JobRecord* job = head().core().job({context.getParams().getJob()});
+  ClientOutbox* driver = job != nullptr ? head().client(job->driver) : nullptr;
+  return driver == nullptr ? kj::Promise<void>(kj::READY_NOW) : driver->when_printed();
+}
+
 kj::Promise<void> MembershipServant::heartbeat(HeartbeatContext context) {
   head().seen(node_);
   context.getResults().setIntervalMs(
@@ -453,14 +460,13 @@ kj::Promise<void> SessionServant::output_told(JobId id, const std::vector<NodeId
     request.setJob(id.value);
     told.add(request.send().ignoreResult().catch_([](kj::Exception&&) {}));
   }
-  auto shown = kj::joinPromises(told.releaseAsArray())
-                   .exclusiveJoin(head().timer().afterDelay(kOutputPatience))
-                   .then([weak = head_, driver = job->driver]() -> kj::Promise<void> {
-                     auto head = weak.lock();
-                     ClientOutbox* client = head ? head->client(driver) : nullptr;
-                     return client == nullptr ? kj::Promise<void>(kj::READY_NOW) : client->when_printed();
-                   });
-  return shown.exclusiveJoin(head().timer().afterDelay(2 * kOutputPatience));
+  return kj::joinPromises(told.releaseAsArray())
+      .exclusiveJoin(head().timer().afterDelay(kOutputPatience))
+      .then([weak = head_, driver = job->driver]() -> kj::Promise<void> {
+        auto head = weak.lock();
+        ClientOutbox* client = head ? head->client(driver) : nullptr;
+        return client == nullptr ? kj::Promise<void>(kj::READY_NOW) : client->when_printed();
+      });
 }
 
 kj::Promise<void> SessionServant::leave(LeaveContext context) {

@@ -39,6 +39,7 @@ class MembershipServant final : public Guarded<wire::TaskMembership::Server> {
   ~MembershipServant();
   kj::Promise<void> report(ReportContext context) override;
   kj::Promise<void> heartbeat(HeartbeatContext context) override;
+  kj::Promise<void> printed(PrintedContext context) override;
   kj::Promise<void> workerSession(WorkerSessionContext context) override;
   kj::Promise<void> unknownActors(UnknownActorsContext context) override;
   kj::Promise<void> checkJournals(CheckJournalsContext context) override;
@@ -95,6 +96,7 @@ class SessionServant final : public Guarded<wire::ObservedSession::Server> {
   kj::Promise<void> keptMessages(KeptMessagesContext context) override;
   kj::Promise<void> lostMessages(LostMessagesContext context) override;
   kj::Promise<void> pendingMessages(PendingMessagesContext context) override;
+  kj::Promise<void> endsWithJob(EndsWithJobContext context) override;
   // group_servant.cpp
   kj::Promise<void> groupJoin(GroupJoinContext context) override;
   kj::Promise<void> groupPost(GroupPostContext context) override;

@@ -356,7 +356,6 @@ kj::Promise<void> AgentState::flush_output(std::uint64_t job) {
     if (worker->job == job) read.add(worker->flush_output());
   }
   return kj::joinPromises(read.releaseAsArray()).then([self = shared_from_this()]() -> kj::Promise<void> {
-    self->tell_of_dropped_lines();
     self->events_.flush_output();
     // What is asked of a head after a report is answered after it.
     KJ_IF_MAYBE (membership, self->membership_) return membership->heartbeatRequest().send().ignoreResult();
@@ -368,17 +367,44 @@ void AgentState::line(WorkerProcess& worker, const WorkerProcess::Line& line) {
   auto job = jobs_.find(worker.job);
   if (job == jobs_.end()) return;
   EventQueue::Source from{worker.job, worker.process, line.is_error};
-  if (!line.finished) return events_.unfinished(from, line.text);
-  job->second->log_file().append(worker.label + ": ", without_return(line.text));
-  flush_logs_later();
-  if (worker.limit.pass(std::chrono::steady_clock::now())) events_.output(from, line.text);
+  if (line.finished) {
+    job->second->log_file().append(worker.label + ": ", without_return(line.text));
+    flush_logs_later();
+    events_.output(from, line.text);
+  } else {
+    events_.unfinished(from, line.text);
+  }
+  pace_output(*job->second, worker, line.text.size());
+}
+
+// After each window of a job's output, its printing workers are paused until the driver has caught up.
+void AgentState::pace_output(Job& job, WorkerProcess& worker, std::size_t bytes) {
+  constexpr std::size_t kWindowBytes = 512 << 10, kLineOverhead = 32;
+  Job::Printing& printing = job.printing();
+  printing.bytes += bytes + kLineOverhead;
+  if (printing.bytes < kWindowBytes) return;
+  KJ_IF_MAYBE (membership, membership_) {
+    worker.set_output_paused(true);
+    if (std::exchange(printing.is_awaited, true)) return;
+    events_.flush_output();
+    auto request = membership->printedRequest();
+    request.setJob(worker.job);
+    auto resume = [weak = weak_from_this(), id = worker.job] {
+      auto self = weak.lock();
+      if (!self) return;
+      if (auto at = self->jobs_.find(id); at != self->jobs_.end()) at->second->printing() = {};
+      for (auto& [process, one] : self->workers_)
+        if (one->job == id) one->set_output_paused(false);
+    };
+    loop_.spawn("waiting for a driver to print",
+                request.send().ignoreResult().then(kj::cp(resume), [resume](kj::Exception&&) { resume(); }));
+  }
 }
 
 void AgentState::zygote_line(Job& job, std::string_view text, bool is_error) {
   job.log_file().append("0 zygote: ", text);
   flush_logs_later();
-  if (job.limit().pass(std::chrono::steady_clock::now()))
-    events_.output({job.description().id, 0, is_error}, text);
+  events_.output({job.description().id, 0, is_error}, text);
 }
 
 void AgentState::flush_logs_later() {
@@ -389,11 +415,6 @@ void AgentState::flush_logs_later() {
     self->flush_posted_ = false;
     for (auto& [id, job] : self->jobs_) job->log_file().flush();
   });
-}
-
-void AgentState::tell_of_dropped_lines() {
-  for (auto& [id, worker] : workers_) events_.dropped(worker->job, id, worker->limit.take_dropped());
-  for (auto& [id, job] : jobs_) events_.dropped(id, 0, job->limit().take_dropped());
 }
 
 void AgentState::forget_logs_of_old_jobs() {

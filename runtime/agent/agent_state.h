@@ -81,7 +81,6 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
                        std::uint64_t fingerprint, std::uint64_t& job);
   void worker_report(std::uint64_t process, capnp::List<wire::NodeEvent>::Reader events);
 
-  void tell_of_dropped_lines();
   const NodeAgent::Options& options() const { return options_; }
   const std::string& sockets() const { return sockets_; }              // a folder; once prepared
   const std::string& users_sockets() const { return users_sockets_; }  // The same as an abstract prefix.
@@ -121,6 +120,7 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
   void worker_ended(WorkerProcess& worker, const Error& how);
   void expect_registration(WorkerProcess& worker);
   void forget_logs_of_old_jobs();
+  void pace_output(Job& job, WorkerProcess& worker, std::size_t bytes);
   void flush_logs_later();
   // agent_users.cpp
   void start_as_owner(const JobOwner& owner, WorkerStart& start) const;

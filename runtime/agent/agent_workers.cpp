@@ -123,7 +123,6 @@ WorkerProcess& AgentState::worker_for(wire::Placement::Reader placement, Job& jo
       loop_, placement.getProcess(), job.description().id, light, std::move(label),
       [this](WorkerProcess& from, const WorkerProcess::Line& line) { this->line(from, line); },
       [this](WorkerProcess& gone, const Error& how) { worker_ended(gone, how); });
-  worker->limit = LineLimit(options_.lines_per_second);
   worker->shared = shared;
   worker->is_service = is_service;
   worker->limits_memory = find_variable(job.description().environment, "TROUPE_LIMIT_MEMORY") != "0";
@@ -289,7 +288,6 @@ void AgentState::worker_ended(WorkerProcess& worker, const Error& how) {
   // A worker that was killed could not remove it itself.
   std::error_code ignored;
   std::filesystem::remove(sockets_ + "/w" + std::to_string(worker.process), ignored);
-  events_.dropped(worker.job, worker.process, worker.limit.take_dropped());
   Error error = how;
   error.node = {node_};
   ended_processes_[worker.process] = events_.next_report();

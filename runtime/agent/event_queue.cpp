@@ -85,16 +85,12 @@ void EventQueue::unfinished(const Source& from, std::string_view line) { output_
 void EventQueue::output(const Source& from, std::string_view line) {
   auto& to = output_of(from);
   to.unfinished.clear();
-  if (lines_ >= kMostLines) {
+  if (membership_ == nullptr && lines_ >= kMostLines) {
     ++to.dropped;
     return;
   }
   ++lines_;
   to.lines.emplace_back(line);
-}
-
-void EventQueue::dropped(std::uint64_t job, std::uint64_t process, std::uint64_t lines) {
-  if (lines > 0) output_of({job, process, false}).dropped += lines;
 }
 
 void EventQueue::flush_later() {

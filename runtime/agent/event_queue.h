@@ -2,8 +2,9 @@
 //
 // Owner: AgentState. Thread: the control thread. Order among the events of one process is kept. Events other
 // than output are kept until the head has recorded them, and told again to the next head when the connection
-// broke before; the head knows them as repeated. Bounded: output that does not fit is counted as dropped; the
-// other events are bounded by the actors of the node.
+// broke before; the head knows them as repeated. AgentState bounds the output by pausing workers. Without a
+// head, output that does not fit is counted as dropped instead, so that actors keep running. The other events
+// are bounded by the actors of the node.
 #pragma once
 
 #include <capnp/message.h>
@@ -49,7 +50,6 @@ class EventQueue {
   void output(const Source& from, std::string_view line);
   // What stands on a line that is not finished; newer takes the place of older.
   void unfinished(const Source& from, std::string_view line);
-  void dropped(std::uint64_t job, std::uint64_t process, std::uint64_t lines);
   void flush_output();  // at once, if there is a head
 
  private:

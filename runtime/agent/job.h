@@ -15,7 +15,6 @@
 #include "core/control/executor.h"
 #include "core/os/job_cgroup.h"
 #include "runtime/agent/job_owner.h"
-#include "runtime/agent/line_limit.h"
 #include "runtime/agent/log_file.h"
 #include "runtime/agent/stage_program.h"
 #include "runtime/agent/start_retry.h"
@@ -56,7 +55,11 @@ class Job {
 
   const JobDescription& description() const { return description_; }
   LogFile& log_file() { return log_; }
-  LineLimit& limit() { return limit_; }
+  struct Printing {
+    std::size_t bytes = 0;    // Of the output that the driver may not have printed yet.
+    bool is_awaited = false;  // The head has been asked to tell when it has.
+  };
+  Printing& printing() { return printing_; }
   bool ended() const { return ended_; }
   // Returns how long ago the program became available on this node; zero while it is being staged.
   kj::Duration time_since_staging() const;
@@ -109,7 +112,7 @@ class Job {
   JobDescription description_;
   LogFile log_;
   Hooks hooks_;
-  LineLimit limit_{200};
+  Printing printing_;
   StagedProgram program_;
   std::shared_ptr<UploadScratch> upload_scratch_;
   std::vector<Relocation> relocations_;  // They have been applied to description_, in this order.

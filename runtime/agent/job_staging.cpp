@@ -27,7 +27,8 @@ void Job::prepare_environment() {
   if (description_.refusal || !describes_environment(description_.environment)) return prepare_program();
   launching_ = Launching::staging;
   if (!upload_scratch_)
-    upload_scratch_ = std::make_shared<UploadScratch>(hooks_.scratch_directory, account());
+    upload_scratch_ = std::make_shared<UploadScratch>(
+        hooks_.scratch_directory, account(), description_.owner ? description_.owner->directory : "");
   StageRequest request;
   request.environment = environment();
   request.environment_scratch = upload_scratch_->path();

@@ -30,11 +30,14 @@ struct LineReader::State : std::enable_shared_from_this<State> {
   bool returned = false;  // a carriage return came last
   bool grown = false;     // since it was told as it stands
   bool resting = false;
+  bool is_paused = false, is_waiting = false;
 
   void wait() {
+    if (closed || is_paused || std::exchange(is_waiting, true)) return;
     pipe.async_wait(asio::posix::descriptor_base::wait_read,
                     [self = shared_from_this()](const std::error_code& bad) {
-                      if (self->closed || bad) return;
+                      self->is_waiting = false;
+                      if (self->closed || self->is_paused || bad) return;
                       if (self->read(kReadsPerTurn))
                         self->wait();
                       else
@@ -124,6 +127,11 @@ LineReader::~LineReader() {
   std::error_code ignored;
   state_->pipe.close(ignored);
   state_->rest.cancel();
+}
+
+void LineReader::set_paused(bool is_paused) {
+  state_->is_paused = is_paused;
+  state_->wait();
 }
 
 void LineReader::drain() {

@@ -29,6 +29,8 @@ class LineReader {
   ~LineReader();
   LineReader(const LineReader&) = delete;
 
+  // While it is paused, only drain() reads from the pipe.
+  void set_paused(bool is_paused);
   // Takes what is there without waiting, and the unfinished last line too.
   void drain();
 

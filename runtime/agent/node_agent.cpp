@@ -370,7 +370,6 @@ kj::Promise<void> NodeAgent::beat() {
   std::weak_ptr<int> alive = alive_;
   return after_period(loop_.timer(), beat_interval_).then([this, alive]() -> kj::Promise<void> {
     if (alive.expired() || is_ending_) return kj::READY_NOW;
-    state_->tell_of_dropped_lines();
     // It may hang before it has answered the join.
     KJ_IF_MAYBE (head, joining_) watch_.ask(*head);
     KJ_IF_MAYBE (membership, membership_) {

@@ -51,7 +51,6 @@ class NodeAgent {
     std::function<std::string()> head;  // its address now, for programs that actors start; none: not told
     std::string launcher;               // program whose main begins with enter_worker_role(); empty: this one
     bool reaps_orphans = false;         // all other children of this process are its own to kill
-    int lines_per_second = 200;         // of a worker's output, to its driver
     kj::Duration patience = 30 * kj::SECONDS;  // until a worker registers
     kj::Duration worker_silence =
         10 * kj::SECONDS;  // until one that does not answer is killed (worker_watch.h)

@@ -27,6 +27,7 @@ class Lines {
 
   virtual ~Lines() = default;
   virtual void start(Line on_line, End on_end) = 0;
+  virtual void set_paused(bool is_paused) = 0;  // The writer blocks when its pipe is full.
   virtual void drain() = 0;  // takes what is there without waiting, and the unfinished last line too
 };
 

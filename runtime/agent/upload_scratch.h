@@ -10,11 +10,16 @@
 
 namespace troupe {
 
+// Keeps the written files of the copies that a node has left in its state directory. Returns whether that
+// directory may be removed now.
+bool rescue_written_files(const std::string& state_directory);
+
 class UploadScratch {
  public:
   // Chooses an unused path that begins with `prefix`, and does not create it.
-  UploadScratch(const std::string& prefix, std::optional<Account> account);
-  ~UploadScratch();  // Removes the directory on another thread, because it may have many files.
+  UploadScratch(const std::string& prefix, std::optional<Account> account, std::string owner_directory);
+  // Keeps the written files and removes the rest, on another thread, because there may be many.
+  ~UploadScratch();
   UploadScratch(const UploadScratch&) = delete;
 
   const std::string& path() const { return path_; }
@@ -22,6 +27,7 @@ class UploadScratch {
  private:
   std::string path_;
   std::optional<Account> account_;
+  std::string owner_directory_;
 };
 
 }  // namespace troupe

@@ -115,7 +115,8 @@ int WorkerProcess::ask_for_life() {
     MainThread now = main_thread(pid_);
     std::uint64_t before = std::exchange(ran_, now.ran);
     bool starved = now.runnable && now.ran > 0 && now.ran == before;
-    return starved ? unanswered_ - 1 : unanswered_++;
+    // Its control thread may be blocked in a write to a paused pipe.
+    return starved || is_output_paused_ ? unanswered_ - 1 : unanswered_++;
   }
   KJ_IF_MAYBE (worker, worker_) {
     unanswered_ = 1;
@@ -134,6 +135,12 @@ int WorkerProcess::ask_for_life() {
                 }));
   }
   return 0;
+}
+
+void WorkerProcess::set_output_paused(bool is_paused) {
+  is_output_paused_ = is_paused && !dying();
+  if (out_) out_->set_paused(is_output_paused_);
+  if (err_) err_->set_paused(is_output_paused_);
 }
 
 kj::Promise<void> WorkerProcess::flush_output() {
@@ -224,6 +231,7 @@ void WorkerProcess::end(Error why) {
   if (over() || dying()) return;
   KJ_IF_MAYBE (worker, worker_) {
     ending_ = std::move(why);
+    set_output_paused(false);
     auto end = [weak = weak_from_this()] {
       if (auto self = weak.lock()) self->kill(*self->ending_);
     };
@@ -253,6 +261,7 @@ void WorkerProcess::exited(int wait_status) {
   if (over() || exited_) return;
   exited_ = true;
   wait_status_ = wait_status;
+  set_output_paused(false);
   if (open_streams_ == 0) return finish();
   auto weak = weak_from_this();
   loop_.spawn("reading a worker's final output", loop_.timer().afterDelay(kDrain).then([weak] {

@@ -20,7 +20,6 @@
 #include "core/control/rpc.h"
 #include "core/protocol/cluster.capnp.h"
 #include "runtime/agent/error_excerpt.h"
-#include "runtime/agent/line_limit.h"
 #include "runtime/agent/start_retry.h"
 #include "runtime/agent/starter.h"
 
@@ -59,7 +58,6 @@ class WorkerProcess : public std::enable_shared_from_this<WorkerProcess> {
   bool shared = true;                  // the classes of all its actors are: it may be of another build
   bool is_refused = false;             // It was not started, because this node cannot run the job's program.
   bool limits_memory = true;           // Otherwise, the memory that its actors request only places them.
-  LineLimit limit{200};
   bool wanted = false;  // its start was asked for: once, though all its actors may leave before it comes
   struct Hosted {
     std::uint32_t incarnation = 0;
@@ -89,6 +87,8 @@ class WorkerProcess : public std::enable_shared_from_this<WorkerProcess> {
   // Those between which it got no processor do not count.
   int ask_for_life();
 
+  // A worker that is ending is not paused, because it would be killed before it has written everything.
+  void set_output_paused(bool is_paused);
   // Takes what it has written so far, an unfinished last line too.
   kj::Promise<void> flush_output();
 
@@ -123,6 +123,7 @@ class WorkerProcess : public std::enable_shared_from_this<WorkerProcess> {
   std::unique_ptr<Lines> out_, err_;
   int open_streams_ = 0;                                              // channel, out, err
   std::vector<std::unique_ptr<capnp::MallocMessageBuilder>> unsent_;  // placements
+  bool is_output_paused_ = false;
   int unanswered_ = 0;
   LastReply<wire::Worker::PingResults> last_ping_;
   std::uint64_t ran_ = 0;  // its main thread, in nanoseconds, when it was last looked at

@@ -23,6 +23,9 @@ class PipeLines final : public Lines {
   void start(Line on_line, End on_end) override {
     reader_ = std::make_unique<LineReader>(io_, std::move(pipe_), std::move(on_line), std::move(on_end));
   }
+  void set_paused(bool is_paused) override {
+    if (reader_) reader_->set_paused(is_paused);
+  }
   void drain() override {
     if (reader_) reader_->drain();
   }

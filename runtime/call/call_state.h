@@ -39,6 +39,10 @@ class CallState : public Pooled {
 
   // Returns whether a reference exists besides the caller's.
   bool is_shared() const { return count_.load(std::memory_order_acquire) > 1; }
+  // Marks a call that takes something for its caller, such as an item or a permit. Unlike other calls, it
+  // does not outlive the program. Any thread.
+  void cancel_at_exit() { is_canceled_at_exit_.store(true, std::memory_order_relaxed); }
+  bool is_canceled_at_exit() const { return is_canceled_at_exit_.load(std::memory_order_relaxed); }
   // Makes the completion of the call visible to ThreadSanitizer (core/base/thread_sanitizer.h).
   void acquire_completion() const { tsan::acquire(&word_); }
 
@@ -116,6 +120,7 @@ class CallState : public Pooled {
   std::atomic<std::uint32_t> word_{kPending};
   std::atomic<Runnable*> continuation_{nullptr};
   mutable std::atomic<bool> heeded_{false};
+  std::atomic<bool> is_canceled_at_exit_{false};
   std::atomic<std::uint32_t> times_skipped_{0};
   Lane* lane_;
   detail::Owned<Error> error_;

@@ -165,6 +165,13 @@ void write_cancel(std::byte* to, std::size_t size, std::uint64_t id) {
   frame.setCancel();
 }
 
+void write_release(std::byte* to, std::size_t size, std::uint64_t id) {
+  capnp::FlatMessageBuilder message(as_words(to, size));
+  auto frame = message.initRoot<wire::Frame>();
+  frame.setId(id);
+  frame.setRelease();
+}
+
 void write_spent(std::byte* to, std::size_t size, std::uint32_t slot) {
   capnp::FlatMessageBuilder message(as_words(to, size));
   message.initRoot<wire::Frame>().setSpent(slot);
@@ -243,6 +250,9 @@ bool parse_frame(std::span<const std::byte> frame, FrameView& view, HopList& cha
       return true;
     case wire::Frame::CANCEL:
       view.kind = FrameKind::cancel;
+      return true;
+    case wire::Frame::RELEASE:
+      view.kind = FrameKind::release;
       return true;
     case wire::Frame::SPENT:
       view.kind = FrameKind::spent;

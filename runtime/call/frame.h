@@ -26,6 +26,7 @@ enum class FrameKind : std::uint8_t {
   gone,
   spent,
   probe,
+  release,
   unknown
 };
 
@@ -63,6 +64,7 @@ void write_bytes(std::byte* to, std::size_t size, FrameKind kind, std::uint64_t 
 std::size_t short_size();
 void write_credit(std::byte* to, std::size_t size, std::uint64_t id, std::uint32_t credit);
 void write_cancel(std::byte* to, std::size_t size, std::uint64_t id);
+void write_release(std::byte* to, std::size_t size, std::uint64_t id);
 void write_spent(std::byte* to, std::size_t size, std::uint32_t slot);
 std::size_t probe_size(std::size_t path);
 void write_probe(std::byte* to, std::size_t size, std::uint64_t id, std::span<const Hop> path);

@@ -16,6 +16,12 @@ bool HeldCalls::holds_one_way_message() const {
   return false;
 }
 
+std::size_t HeldCalls::size() const {
+  std::size_t count = 0;
+  for (const auto& [caller, queue] : queues_) count += queue.size();
+  return count;
+}
+
 void HeldCalls::reserve(const CallerId& caller, std::shared_ptr<CallSlot> slot) {
   std::deque<Entry>& queue = queues_[caller];
   if (queue.empty()) slot->turn->finish_value();

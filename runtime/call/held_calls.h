@@ -41,6 +41,7 @@ class HeldCalls {
   ~HeldCalls();
 
   bool empty() const { return queues_.empty(); }
+  std::size_t size() const;  // Of the slots and the calls.
   bool holds(const CallerId& caller) const { return queues_.contains(caller); }
   bool holds_one_way_message() const;
 

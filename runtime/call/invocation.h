@@ -72,7 +72,8 @@ class Invocation : public LaneTask, public Pooled {
   Lane* states_lane =
       nullptr;  // kept here: a look at the state would take its memory from the caller's processor
   bool one_way = false;
-  bool is_foreign = false;  // The caller is another user.
+  bool is_foreign = false;   // The caller is another user.
+  bool is_released = false;  // It runs even if its link ends, because its caller has exited in order.
   bool is_timer = false;
   bool refused = false;  // the mailbox was full
   bool cancelled = false;

@@ -264,6 +264,8 @@ bool Peer::call(Route& route, const CallRequest& request, std::span<const std::b
   slot.state = Ref<CallState>::share(state);
   slot.route = &route;
   slot.conversion = request.result_conversion;
+  slot.is_released = false;
+  slot.awaits_receipt = attachments != nullptr;
   state->in_flight.peer = this;
   state->in_flight.id = header.id;
   ++in_flight_;
@@ -474,6 +476,9 @@ void Peer::dispatch(const FrameView& view) {
     case FrameKind::item:
       if (!serves_) on_reply(view);
       return;
+    case FrameKind::release:
+      if (Slot* slot = serves_ ? nullptr : find(view.call.id)) slot->awaits_receipt = false;
+      [[fallthrough]];
     case FrameKind::credit:
     case FrameKind::probe:
     case FrameKind::cancel: {
@@ -485,6 +490,9 @@ void Peer::dispatch(const FrameView& view) {
         call->grant(view.credit);
       } else if (view.kind == FrameKind::probe) {
         call->cell->probed(*call, chain_);
+      } else if (view.kind == FrameKind::release) {
+        call->is_released = !call->pausable();  // A stream would wait for its reader forever.
+        (void)send_release(view.call.id);
       } else {
         forget(*call);
         call->cell->cancel(*call);
@@ -522,7 +530,7 @@ void Peer::lost() {
   for (Invocation* call : calls) {
     if (call == nullptr) continue;
     call->peer = nullptr;
-    call->cell->cancel(*call);
+    if (!call->is_released) call->cell->cancel(*call);
   }
 }
 

@@ -84,6 +84,9 @@ class Peer final : private Link::Sink {
   // Its node's object store is also this process's.
   bool shares() const;
   void abandon(CallState& state);  // takes it out and tells the callee
+  // Asks the callee to run the route's calls even if this link ends. Returns 0 if they would all run then,
+  // and otherwise a number that falls while there is progress. It may be repeated.
+  std::size_t release(const Route& route);
   void grant(const CallState& state, std::uint32_t credit);
   void probe(const CallState& state,
              std::span<const Hop> path);  // of those that wait, the last for this call
@@ -112,6 +115,8 @@ class Peer final : private Link::Sink {
         nullptr;  // For the result and the items of a callee with other types.
     std::uint32_t generation = 0;
     std::uint32_t next_free = 0;
+    bool is_released = false;
+    bool awaits_receipt = false;  // The call has references, which only this process keeps alive on the way.
   };
 
   static constexpr std::uint64_t kNobody = ~std::uint64_t{0};  // the number in a failure that answers no call
@@ -142,6 +147,7 @@ class Peer final : private Link::Sink {
   void end();
   void send(const std::vector<std::uint64_t>& frame);
   bool try_send(const std::vector<std::uint64_t>& frame);  // false: there is no room
+  bool send_release(std::uint64_t id);                     // false: there is no room
   void does_not_read();
   void say_rest();
   Slot* find(std::uint64_t id);

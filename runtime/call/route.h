@@ -142,6 +142,14 @@ class RouteTable {
   std::vector<ActorId> untold(std::uint64_t end = UINT64_MAX) const;
   // The durable actors that have not confirmed all one-way messages yet.
   std::vector<ActorId> unconfirmed(std::uint64_t end = UINT64_MAX) const;
+  // Lets the calls that have been sent to an actor run after this process has exited.
+  struct Handover {
+    std::size_t left = 0;  // The calls and bytes that are outstanding, which falls while there is progress.
+    bool has_unsent = false;       // Some calls would be lost now.
+    bool has_unconfirmed = false;  // A durable actor has yet to run some.
+  };
+  Handover hand_over(ActorId actor, std::uint64_t end);  // `end` is as for unconfirmed().
+  std::vector<ActorId> actors() const;                   // Those that have a route.
   // Any thread may ask whether one of these lists can have an entry.
   bool has_ever_told() const { return has_ever_told_.load(std::memory_order_acquire); }
   // Returns whether any call or message is still waiting or in flight.

@@ -16,7 +16,7 @@ constexpr auto kIdle = 1 * kj::SECONDS;
 
 constexpr unsigned kMostOps = 4096;  // in one message
 constexpr auto kAskAgain = 5 * kj::SECONDS;
-constexpr std::int64_t kLongestMs = 24 * 3'600'000;
+constexpr std::int64_t kLongestMs = std::int64_t{1} << 40;
 constexpr auto kSlack = 5 * kj::SECONDS;  // for the store's own answer that there was no room in time
 
 Error hangs() {

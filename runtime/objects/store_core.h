@@ -59,7 +59,8 @@ class StoreCore {
   using Now = std::int64_t;       // milliseconds of a steady clock
 
   static constexpr Now kDeathGrace = 2'000, kTransitLease = 30'000, kDiskRetry = 1'000, kUnborn = 10'000;
-  static constexpr Now kOverflowDelay = 20;  // For unused buffers to come back.
+  static constexpr Now kPinnedTimeout = 60'000;  // For readers, if neither memory nor a file has room.
+  static constexpr Now kOverflowDelay = 20;      // For unused buffers to come back.
   static constexpr std::size_t kMostWaiting = 1 << 16;
   static constexpr std::size_t kMostEarly = 1 << 16;
 
@@ -272,7 +273,7 @@ class StoreCore {
     Ticket ticket = 0;
     ObjectId id;
     std::uint64_t size = 0;
-    Now until = 0, full_since = -1;
+    Now until = 0, full_since = -1, pinned_since = -1;
   };
   // What is said of an object before its creator has told of it.
   struct Word {

@@ -70,8 +70,11 @@ void StoreCore::serve(Now now, Actions& out) {
     std::uint64_t before = extents_.used();
     bool possible = make_room(size, now, out);
     if (extents_.used() < before) continue;  // copies of remote objects went at once
-    if (spilling_ > 0) return;
     Waiter& first = waiters_.front();
+    if (spilling_ > 0) {
+      first.pinned_since = -1;
+      return;
+    }
     for (auto& [number, process] : processes_) {
       if (process.blanks.empty() || process.dead || std::exchange(process.asked, true)) continue;
       out.push_back(GiveBack{number});
@@ -81,12 +84,11 @@ void StoreCore::serve(Now now, Actions& out) {
       grant_first(*in_file);
       continue;
     }
-    if (possible) {
-      first.full_since = -1;
-      return;  // somebody reads it all: until that ends, or the waiter's time
-    }
-    if (first.full_since < 0) first.full_since = now;
-    if (now - first.full_since < kDiskRetry) return;  // what others drop now still comes
+    // The readers may be the waiting process itself, so their end is not awaited forever.
+    (possible ? first.full_since : first.pinned_since) = -1;
+    Now& since = possible ? first.pinned_since : first.full_since;
+    if (since < 0) since = now;
+    if (now - since < (possible ? kPinnedTimeout : kDiskRetry)) return;  // what others drop now still comes
     Waiter waiter = std::move(waiters_.front());
     waiters_.pop_front();
     refuse(waiter, full(waiter.size, "both the object memory and the disk space for spilling are full"), out);

@@ -71,6 +71,7 @@ class ControlPlane {
                             const std::string& why);
   void report_lost_messages(const ActorFailure& loss);
   void ask_for_messages_of_workers(const std::function<void(PendingMessages)>& answer);
+  void ask_if_ending(ActorId actor, const std::function<void(bool)>& answer);
   void lend_cpus(ActorId actor, bool on);
   void should_give_way(ActorId worker, bool with_gang, Answer<WantedWorkers> answer);
   void nodes(Answer<std::vector<NodeSummary>> answer);

@@ -3,13 +3,16 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdio>
 #include <cstdlib>
 #include <future>
+#include <ranges>
 #include <thread>
 
 #include "core/base/log.h"
 #include "core/base/test_timer.h"
+#include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
 #include "runtime/process/participant.h"
 #include "runtime/process/pending_messages.h"
@@ -17,6 +20,10 @@
 namespace troupe {
 namespace {
 
+using Clock = std::chrono::steady_clock;
+
+constexpr std::chrono::seconds kHeadTimeout{2};
+// The time without progress after which a program gives up.
 const std::chrono::seconds kFlushTimeout = test_timer("TROUPE_TEST_FLUSH_SECONDS", std::chrono::seconds(10));
 
 bool hides_a_loss = false;  // An exit status of 0 would hide lost messages.
@@ -28,13 +35,33 @@ bool hides_a_loss = false;  // An exit status of 0 would hide lost messages.
   std::_Exit(1);
 }
 
-// `ask` gets a callback. Without a response by the limit, nothing is known to be pending.
-template <class Ask>
-PendingMessages wait_for_pending(std::chrono::steady_clock::time_point limit, const Ask& ask) {
-  auto found = std::make_shared<std::promise<PendingMessages>>();
+// `ask` gets a callback. Without a response by the limit, the result has its default value.
+template <class T>
+T wait_for_answer(Clock::time_point limit, const auto& ask) {
+  auto found = std::make_shared<std::promise<T>>();
   auto answer = found->get_future();
-  ask([found](PendingMessages pending) { found->set_value(std::move(pending)); });
-  return answer.wait_until(limit) == std::future_status::ready ? answer.get() : PendingMessages();
+  ask([found](T value) { found->set_value(std::move(value)); });
+  return answer.wait_until(limit) == std::future_status::ready ? answer.get() : T();
+}
+
+struct OwnPending {
+  PendingMessages messages;
+  std::size_t left = 0;   // It falls while the receivers make progress.
+  std::uint64_t end = 0;  // The calls from this number on were made during the exit, by other threads.
+};
+
+OwnPending hand_over_calls(Lane& lane, std::uint64_t end, const std::function<bool(ActorId)>& ends_with_us) {
+  OwnPending own{.messages = pending_messages_of(lane, UINT64_MAX),
+                 .end = end != 0 ? end : lane.next_call_number()};
+  own.messages.drop_receivers_if(ends_with_us);
+  for (ActorId actor : lane.routes().actors()) {
+    if (ends_with_us(actor)) continue;
+    RouteTable::Handover handover = lane.routes().hand_over(actor, own.end);
+    if (handover.has_unsent || handover.has_unconfirmed) own.left += handover.left;
+    if (handover.has_unsent) own.messages.unsent.insert(actor);
+    if (handover.has_unconfirmed) own.messages.unconfirmed.insert(actor);
+  }
+  return own;
 }
 
 }  // namespace
@@ -44,41 +71,70 @@ void LastMessages::outlives_driver(ActorId actor) {
   outliving_.insert(actor);
 }
 
-void LastMessages::flush(Participant& participant) {
-  using Clock = std::chrono::steady_clock;
-  constexpr std::chrono::seconds kHeadTimeout{2};
+PendingMessages LastMessages::flush_own(Participant& participant) {
   Lane& lane = *participant.lanes().front();
-  auto limit = Clock::now() + kFlushTimeout;
-  auto ends_with_us = [&](ActorId actor) {
-    std::lock_guard lock(mutex_);
-    return spawner_of(actor) == participant.self() && !outliving_.contains(actor);
+  auto ask_head = [&](auto question, ActorId actor) {
+    return wait_for_answer<bool>(Clock::now() + kHeadTimeout,
+                                 [&](const auto& answer) { (participant.*question)(actor, answer); });
   };
-  auto settle = [&](std::chrono::milliseconds interval, const auto& look) {
-    PendingMessages pending = look();
-    for (; !pending.is_settled() && Clock::now() < limit; pending = look())
-      std::this_thread::sleep_for(interval);
-    return pending;
-  };
-  PendingMessages left = settle(std::chrono::milliseconds(2), [&] {
-    PendingMessages own = wait_for_pending(limit + kHeadTimeout, [&](auto answer) {
-      lane.post_function([&lane, answer] { answer(pending_messages_of(lane, UINT64_MAX)); });
+  std::set<ActorId> ending;  // Those actors of other processes that end with the program.
+  // The question is repeated, because an actor's handle can arrive before the head knows of its spawn.
+  auto next_question = Clock::now();
+  OwnPending own;
+  for (auto limit = Clock::now() + kFlushTimeout;;
+       std::this_thread::sleep_for(std::chrono::milliseconds(2))) {
+    auto ends_with_us = [this, self = participant.self(), ending](ActorId actor) {
+      std::lock_guard lock(mutex_);
+      if (spawner_of(actor) == self) return !outliving_.contains(actor);
+      return ending.contains(actor);
+    };
+    auto look = [&](const auto& answer) {
+      lane.post_function(
+          [&lane, end = own.end, ends_with_us, answer] { answer(hand_over_calls(lane, end, ends_with_us)); });
+    };
+    std::size_t before = std::exchange(own, wait_for_answer<OwnPending>(limit + kHeadTimeout, look)).left;
+    if (own.messages.is_settled()) return own.messages;
+    if (Clock::now() >= next_question) {
+      for (ActorId actor : std::array{own.messages.unsent, own.messages.unconfirmed} | std::views::join)
+        if (spawner_of(actor) != participant.self() && ask_head(&Participant::ask_if_ending, actor))
+          ending.insert(actor);
+      next_question = Clock::now() + std::chrono::milliseconds(100);
+    }
+    if (own.left < before) limit = Clock::now() + kFlushTimeout;
+    if (Clock::now() < limit) continue;
+    // An actor takes calls only after its constructor, which may take any time.
+    auto starting = std::ranges::find_if(
+        own.messages.unsent, [&](ActorId actor) { return ask_head(&Participant::ask_if_starting, actor); });
+    if (starting == own.messages.unsent.end()) return own.messages;
+    log(Level::warning,
+        fmt::format("waiting for actor {} to start, because this program's last calls go to it",
+                    to_string(*starting)));
+    limit = Clock::now() + kFlushTimeout;
+  }
+}
+
+void LastMessages::flush(Participant& participant) {
+  PendingMessages left = flush_own(participant);
+  auto of_workers = [&] {
+    return wait_for_answer<PendingMessages>(Clock::now() + kHeadTimeout, [&](const auto& answer) {
+      participant.ask_for_messages_of_workers(answer);
     });
-    own.drop_receivers_if(ends_with_us);
-    return own;
-  });
-  left.add(settle(std::chrono::milliseconds(20), [&] {
-    return wait_for_pending(Clock::now() + kHeadTimeout,
-                            [&](auto answer) { participant.ask_for_messages_of_workers(answer); });
-  }));
+  };
+  PendingMessages pending = of_workers();
+  for (auto limit = Clock::now() + kFlushTimeout; !pending.is_settled() && Clock::now() < limit;) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+    pending = of_workers();
+  }
+  left.add(pending);
   for (ActorId actor : left.unconfirmed) {
     if (left.unsent.contains(actor)) continue;
     log(Level::warning,
-        fmt::format("durable actor {} has received this program's one-way messages, but has not run "
-                    "all of them after {} s; the rest is lost if it crashes first",
+        fmt::format("durable actor {} has received this program's last calls and messages, but has "
+                    "finished none for {} s; the rest is lost if it crashes first",
                     to_string(actor), kFlushTimeout.count()));
   }
   for (ActorId actor : left.unsent) {
-    log(Level::error, fmt::format("one-way messages to actor {} were lost: it had not received them {} s "
+    log(Level::error, fmt::format("calls or messages to actor {} were lost: it received none for {} s "
                                   "after the program finished; wait for ready() on its handle before exiting",
                                   to_string(actor), kFlushTimeout.count()));
   }

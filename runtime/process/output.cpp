@@ -6,9 +6,13 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <mutex>
 
 namespace troupe {
 namespace {
+
+std::mutex printing;
+std::uint64_t finished_prints = 0;
 
 int columns_of(int fd) {
   if (::isatty(fd) == 0) return 0;
@@ -71,8 +75,15 @@ void print_output(Screen& screen, const WorkerOutput& output) {
   }
   std::FILE* to = output.is_error ? stderr : stdout;
   std::string text = screen.show(output, columns_of(::fileno(to)));
+  std::lock_guard lock(printing);
   std::fwrite(text.data(), 1, text.size(), to);
   std::fflush(to);
+  ++finished_prints;
+}
+
+std::uint64_t outputs_printed() {
+  std::lock_guard lock(printing);
+  return finished_prints;
 }
 
 }  // namespace troupe

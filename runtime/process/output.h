@@ -39,5 +39,7 @@ class Screen {
 
 // To where the worker wrote it: standard output or error. That lines were left out is said on the latter.
 void print_output(Screen& screen, const WorkerOutput& output);
+// Waits for a print_output() that is in progress, and returns how many have finished. Any thread.
+std::uint64_t outputs_printed();
 
 }  // namespace troupe

@@ -249,6 +249,18 @@ void Participant::take_over(const TakeOverRequest& request, Answer<bool> answer)
   post([this, request, answer = std::move(answer)] { plane_->take_over(request, answer); });
 }
 
+void Participant::ask_if_ending(ActorId actor, const std::function<void(bool)>& answer) {
+  post([this, actor, answer] { plane_->ask_if_ending(actor, answer); });
+}
+
+void Participant::ask_if_starting(ActorId actor, const std::function<void(bool)>& answer) {
+  post([this, actor, answer] {
+    plane_->describe(actor, std::nullopt, [answer](const Result<ActorNews>& news) {
+      answer(news && news->phase == ActorPhase::starting && !news->failure);
+    });
+  });
+}
+
 void Participant::ask_for_messages_of_workers(const std::function<void(PendingMessages)>& answer) {
   if (spawned_ == 0) return answer({});
   post([this, answer] { plane_->ask_for_messages_of_workers(answer); });
@@ -304,9 +316,11 @@ void Participant::leave(std::chrono::milliseconds limit) {
     flush_spawns();
     plane_->leave([shown] { shown->set_value(); });
   });
-  // The wait continues while the head keeps reading this program's files.
+  // The wait continues while the head keeps reading this program's files, or sending its workers' output.
   bool has_told = false;
+  std::uint64_t printed = outputs_printed();
   for (auto pieces = own_program_pieces_read(); waiting.wait_for(limit) == std::future_status::timeout;) {
+    if (std::uint64_t now = outputs_printed(); std::exchange(printed, now) != now) continue;
     std::uint64_t before = std::exchange(pieces, own_program_pieces_read());
     if (pieces == before) return;
     if (!std::exchange(has_told, true))

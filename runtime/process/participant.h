@@ -49,6 +49,10 @@ class Participant final : public Directory {
   const KnownServices& known_services() const { return services_; }
   void kill(ActorId actor, bool no_restart, Answer<bool> answer);
   void take_over(const TakeOverRequest& request, Answer<bool> answer);
+  // As Session.endsWithJob. The answer is false if the head cannot tell.
+  void ask_if_ending(ActorId actor, const std::function<void(bool)>& answer);
+  // An actor that has failed before does not count, because it may do so forever.
+  void ask_if_starting(ActorId actor, const std::function<void(bool)>& answer);
   // As Session.pendingMessages. Nothing is pending if the head cannot tell.
   void ask_for_messages_of_workers(const std::function<void(PendingMessages)>& answer);
   void lend_cpus(ActorId actor, bool on);

@@ -105,4 +105,14 @@ void ControlPlane::ask_for_messages_of_workers(const std::function<void(PendingM
   answer({});
 }
 
+void ControlPlane::ask_if_ending(ActorId actor, const std::function<void(bool)>& answer) {
+  KJ_IF_MAYBE (session, session_.current()) {
+    auto request = session->endsWithJobRequest();
+    request.setActor(actor.value);
+    return tasks_->add(request.send().then([answer](auto&& response) { answer(response.getEnds()); },
+                                           [answer](kj::Exception&&) { answer(false); }));
+  }
+  answer(false);
+}
+
 }  // namespace troupe

@@ -267,15 +267,28 @@ void TaskSupervisor::stop_processes(std::int64_t grace_ms) {
   kill_time_ = std::min(time, kill_time_.value_or(time));
 }
 
+void TaskSupervisor::retire_upload() {
+  auto kept = [this] {
+    FileAccessAs as_owner(launch_.account);
+    return retire_work_directory(launch_.tree_parent, launch_.owner_directory);
+  }();
+  if (kept) {
+    if (!kept->empty()) output_.note(fmt::format("on node {}, {}", launch_.node_name, *kept));
+    return;
+  }
+  std::string problem =
+      fmt::format("the files that it has written remain in {}{} on node {}: {}", launch_.tree_parent,
+                  kWorkDirectory, launch_.node_name, kept.error().message);
+  output_.note(problem);
+  if (result_.cause == Cause::EXITED && result_.status == 0) result_ = {Cause::EXITED, 1, problem};
+}
+
 void TaskSupervisor::clean_up() {
-  if (kill_time_ || peers_.was_attached()) remove_containers(launch_);
   release_environment(launch_);
   if (cgroup_) cgroup_->remove();
   if (launch_.tree.empty() && !launch_.slurm) return;
   FileAccessAs as_owner(launch_.account);
   remove_tree(launch_.tree_parent + kSlurmDirectory);
-  remove_tree(launch_.tree_parent + kWorkDirectory);
-  remove_tree(launch_.tree_parent + kPartialWorkDirectory);
   if (!launch_.owner_directory.empty()) ::rmdir(launch_.tree_parent.c_str());
 }
 
@@ -298,6 +311,8 @@ void TaskSupervisor::finish() {
     output_.note(*failure);
     if (result_.cause == Cause::EXITED && result_.status == 0) result_ = {Cause::EXITED, 1, *failure};
   }
+  if (kill_time_ || peers_.was_attached()) remove_containers(launch_);
+  if (!launch_.tree.empty()) retire_upload();
   result_.duration_ms = std::chrono::duration_cast<Milliseconds>(Clock::now() - started_).count();
   output_.log().close();
   peers_.read_requests();

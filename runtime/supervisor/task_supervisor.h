@@ -47,6 +47,7 @@ class TaskSupervisor {
   void check_limit_signal();
   void send_signal(int signal);  // It may include kSignalForSteps.
   void check_cgroup_memory();
+  void retire_upload();
   void clean_up();
   void check_session();
   void check_leftovers();

@@ -5,6 +5,7 @@
 #include <signal.h>
 
 #include <cerrno>
+#include <cstdio>
 #include <cstdlib>
 
 #include "core/auth/tls_settings.h"
@@ -12,6 +13,7 @@
 #include "core/os/job_cgroup.h"
 #include "core/os/signals.h"
 #include "runtime/agent/tasks/task_files.h"
+#include "runtime/environment/spare_copies.h"
 #include "runtime/environment/upload.h"
 
 namespace troupe::node_tasks {
@@ -27,8 +29,16 @@ Result<void> fetch_and_unpack(const Launch& launch) {
     ::unsetenv("TROUPE_BLOBS");
     ::unsetenv(kTlsAuthorityVariable);
   }
-  return copy_upload(
-      {launch.tree, launch.tree_parent + kPartialWorkDirectory, launch.tree_parent + kWorkDirectory});
+  // The copy is recorded before it appears, because an attached command starts as soon as it does.
+  const std::string staging = launch.tree_parent + kPartialWorkDirectory;
+  auto copied = copy_upload({launch.tree, staging + kPartialWorkDirectory, staging + kScratchCopy});
+  if (!copied) return copied;
+  record_copy(staging, launch.tree);
+  for (const char* name : {kCopyState, kScratchCopy}) {
+    if (std::rename((staging + name).c_str(), (launch.tree_parent + name).c_str()) != 0)
+      return system_error(errno, "cannot move " + staging + name);
+  }
+  return {};
 }
 
 [[noreturn]] void run_fetch_process(const Launch& launch, int messages) {

@@ -5,6 +5,7 @@ import re
 import resource
 import shutil
 import unittest
+from pathlib import Path
 
 from support.job_cluster import TIMEOUT_SECONDS, UNTIL_GO, WRITE_PID, JobCluster, JobsCase, SharedClusterCase
 from support.processes import read_process_file
@@ -208,6 +209,24 @@ class Environment(SharedClusterCase):
             latin1 + b" " + latin1 + b"\n",
         )
         self.assertEqual(self.cluster.jobs()[-1]["state"], "succeeded")
+
+    def test_the_files_that_a_job_writes_to_its_upload_are_kept(self):
+        code = self.cluster.work / "code"
+        code.mkdir()
+        for name in ("same", "edited", "moved"):
+            (code / name).write_text("old")
+        submit = ("job", "submit", "--wait", "--upload-workdir", "--workdir", "code", "--", "sh", "-c")
+        self.assertNotIn("kept", self.cluster.text(*submit, "mkdir __pycache__; touch __pycache__/a.pyc"))
+        script = "mkdir out; printf new >out/model.pt; printf new >edited; mv moved out; ln -s out best"
+        for status in (0, 3):
+            said = self.cluster.text(*submit, f"{script}; chmod a-w out; exit {status}", status=status)
+            kept = Path(re.search(r"on node a, .* are kept in (\S+): best, edited, out/", said)[1])
+            self.assertEqual(sorted(os.listdir(kept)), ["best", "edited", "out"])
+            self.assertEqual(
+                [(kept / name).read_text() for name in ("edited", "best/model.pt", "out/moved")],
+                ["new", "new", "old"],
+            )
+        self.assertEqual(list(self.cluster.directory.rglob("same")), [code / "same"])
 
     def test_an_upload_names_links_that_leave_the_directory(self):
         code = self.cluster.work / "code"

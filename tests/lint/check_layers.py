@@ -25,6 +25,7 @@ UTILITIES = {
     "core/base/labels.h",
     "core/blobs/directory_listing.h",
     "core/blobs/hash.h",
+    "core/config/kept_files.h",
     "core/os/capture.h",
     "core/os/files.h",
     "core/os/process.h",

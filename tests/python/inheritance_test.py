@@ -204,8 +204,9 @@ class TwoHosts(ClusterCase):
             wait_until(
                 lambda: not self.files_of("far", "nodes/*/scratch/*-upload-*"), "the copy to be retired"
             )
+        # The new file is moved away, which leaves the copy as it was.
         self.assertEqual(
-            [earlier == later for earlier, later in itertools.pairwise(times)], [True, False, False]
+            [earlier == later for earlier, later in itertools.pairwise(times)], [True, False, True]
         )
 
     def test_a_failed_installation_fails_the_call_with_the_messages_of_pip(self):

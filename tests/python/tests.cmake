@@ -5,7 +5,7 @@ endif()
 troupe_test_program(python_peer SOURCES python/peer.cpp DEPENDS troupe_actors)
 troupe_test_program(python_table_peer SOURCES python/table_peer.cpp DEPENDS troupe_actors)
 troupe_script_tests(Python python ON_CLUSTER LABELS python NEEDS troupe_python TESTS Cpp Generated Library Table Utilities)
-troupe_script_tests(Python python LABELS python NEEDS troupe_python TESTS Calls Concepts Deadlocks GeneratedLosses Programs Ray RemoteDriver Reservations Stalls WorkerPools)
+troupe_script_tests(Python python LABELS python NEEDS troupe_python TESTS Calls Concepts Deadlocks Defaults GeneratedLosses Programs Ray RemoteDriver Reservations Stalls WorkerPools)
 if(NOT TROUPE_SANITIZE)  # Its pip and its sweeps would inherit the preloaded sanitizer.
   troupe_script_tests(Python python LABELS python jobs shipping sweep NEEDS troupe_python TIMEOUT ${chaos_limit} TESTS Inheritance Templates)
   troupe_script_tests(Python python LABELS python sweep NEEDS troupe_python TESTS Tune)
@@ -23,7 +23,7 @@ if(TROUPE_SANITIZE)
     execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=${library} OUTPUT_VARIABLE path OUTPUT_STRIP_TRAILING_WHITESPACE)
     string(APPEND preload "${path} ")
   endforeach()
-  set_property(TEST Python.Calls Python.Concepts Python.Cpp Python.Data Python.Deadlocks Python.Generated Python.GeneratedLosses Python.Library Python.Programs Python.RemoteDriver
+  set_property(TEST Python.Calls Python.Concepts Python.Cpp Python.Data Python.Deadlocks Python.Defaults Python.Generated Python.GeneratedLosses Python.Library Python.Programs Python.RemoteDriver
                     Python.Reservations Python.Stalls Python.Table Python.WorkerPools
                     Python.Ray Python.Utilities
                APPEND PROPERTY ENVIRONMENT "LD_PRELOAD=${preload}" ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc)

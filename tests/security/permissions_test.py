@@ -63,7 +63,7 @@ HEAD = {
     ("Head.join",): {
         name: Row(CLUSTER, response=SERVED)
         for name in (
-            "Membership.report Membership.heartbeat Membership.workerSession Membership.nodes Membership.leave "
+            "Membership.report Membership.heartbeat Membership.printed Membership.workerSession Membership.nodes Membership.leave "
             "Membership.unknownActors Membership.checkJournals "
             "TaskMembership.reportTasks TaskMembership.reportFaults TaskMembership.checkClaim"
         ).split()
@@ -83,6 +83,7 @@ HEAD = {
         "Session.keptMessages": Row(MEMBERS, "of = (actor = {actor}, incarnation = 1), count = 1"),
         "Session.lostMessages": Row(MEMBERS),
         "Session.pendingMessages": Row(MEMBERS),
+        "Session.endsWithJob": Row(MEMBERS),
         "Session.groupJoin": Row(
             OWNER, "join = (group = {actor}, members = [{actor}], patienceMs = 1)", response=SERVED
         ),

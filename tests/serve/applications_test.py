@@ -1,6 +1,7 @@
 """Applications beside models and each other: routing, keys, settings, and what happens around an update."""
 
 import json
+import re
 import shutil
 import socket
 import sys
@@ -133,7 +134,7 @@ class Applications(unittest.TestCase):
         self.assertEqual(json.loads(serving.fetch(root, **headers)[1])[3:], ["https", "2001:db8::2"])
         self.assertEqual(json.loads(serving.fetch(root + "/shop", **headers)[1])[3:], ["http", "127.0.0.1"])
 
-    def test_directories_are_kept_and_written_files_are_reported(self):
+    def test_directories_and_written_files_are_kept(self):
         config = Path(self.config("files", FILES))
         config.with_name("uploads").mkdir()
         for name in ("logs/old/.gitkeep", "static/.well-known/security.txt", "static/.secret", "seed.db"):
@@ -150,10 +151,11 @@ class Applications(unittest.TestCase):
             },
         )
         self.deploy("files", ECHO)
-        wait_until(
-            lambda: "are deleted: app.db, seed.db;" in troupe("events").stdout,
+        kept = wait_until(
+            lambda: re.search(r"are kept in (\S+): app.db, seed.db;", troupe("events").stdout),
             "the event that names the files",
         )
+        self.assertEqual(sorted(path.name for path in Path(kept[1]).iterdir()), ["app.db", "seed.db"])
 
     def test_mistakes_are_named(self):
         for code, settings, message in (

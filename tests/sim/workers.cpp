@@ -25,6 +25,7 @@ class SimLines final : public Lines {
     pipe_->on_line = std::move(on_line);
     pipe_->on_end = std::move(on_end);
   }
+  void set_paused(bool) override {}
   void drain() override {}
 
  private:

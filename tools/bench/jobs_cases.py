@@ -40,7 +40,7 @@ class Troupe:
                 daemon([program, *words], self.environment, log, lambda: ready_text in log.read_text())
             )
 
-        start(["head", "--heartbeat-timeout", "30s"], "head: listening on")
+        start(["head"], "head: listening on")
         start(["node", "--cpus", str(SLOTS), "--object-memory", "16MiB"], "node: joined")
 
     def job(self, *words: str) -> str:

@@ -35,7 +35,7 @@ spec:
       containers:
         - name: head
           image: troupe:1
-          command: [troupe, head, --host, 0.0.0.0, --port, "7000", --heartbeat-timeout, "5000", --autoscale, /etc/troupe/fleet.yaml]
+          command: [troupe, head, --host, 0.0.0.0, --port, "7000", --autoscale, /etc/troupe/fleet.yaml]
           env: [{name: TROUPE_HOME, value: /var/lib/troupe/home}]
           securityContext:
             allowPrivilegeEscalation: false

@@ -208,6 +208,9 @@ void bind_references(nb::module_& module) {
       nb::arg("value").none());
   module.def("wait", &wait_for_references, nb::arg("refs"), nb::arg("count"), nb::arg("timeout").none());
   module.def("cancel", &cancel_reference);
+  module.def("cancel_at_exit", [](const PyObjectRef& ref) {
+    if (CallState* state = ref.outcome->state()) state->cancel_at_exit();
+  });
   module.def("borrow", &borrow_reference);
   module.def("get", &get_values, nb::arg("refs"), nb::arg("timeout").none());
   module.def("notify", &notify);

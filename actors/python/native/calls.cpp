@@ -1,5 +1,7 @@
 #include "actors/python/native/calls.h"
 
+#include <utility>
+
 #include "actors/api/workers/worker_pool.h"
 #include "actors/python/native/host.h"
 #include "runtime/call/dynamic_classes.h"
@@ -280,17 +282,13 @@ std::shared_ptr<Outcome> call_python_actor(const std::shared_ptr<Actor>& actor, 
     return outcome_of_call(send_as_future(actor->get(), call, options).release(), Origin::python_actor,
                            actor);
   DuringMethods during_methods(true);
-  std::optional<detail::CallTurn> turn;
-  if (is_ordered) turn.emplace(actor->get());
+  detail::CallTurn turn(actor->get(), is_ordered);
   auto send_in_turn = [turn, callee = actor->get(), call = std::move(call)](const CallOptions& left) mutable {
-    std::optional<detail::CallTurn::Use> use;
-    if (turn) use.emplace(*turn);
+    detail::CallTurn::Use use(turn);
     return send_as_future(callee, call, left);
   };
-  Future<void> ready = when_all_are_done(pending);
   ValueState state =
-      turn ? send_when(when_all(turn->future(), std::move(ready)), options, std::move(send_in_turn))
-           : send_when(std::move(ready), options, std::move(send_in_turn));
+      send_when(when_all(turn.future(), when_all_are_done(pending)), options, std::move(send_in_turn));
   return outcome_of_call(std::move(state), Origin::python_actor, actor);
 }
 
@@ -319,6 +317,7 @@ ItemStream stream_from_function(Call call, const FunctionOptions& options, detai
   auto queue = ItemQueue::adopt(new detail::StreamState<StreamItem>(detail::calling_lane()));
   ItemStream items{InSession(Stream<StreamItem>(queue))};
   ValueState state = submit_when_ready(std::move(call), options, kind, queue);
+  if (!state) std::unreachable();  // The static analyzer cannot tell that a new future has a state.
   items.function.emplace(StreamingFunction(Ref<CallState>::share(state.get()), has_backpressure));
   detail::when_done(state, [queue](const CallState& done) {
     done.status() == CallState::kFailed ? queue->fail(done.error()) : queue->finish_value();

@@ -20,7 +20,6 @@ struct PyActor {
 };
 
 using FetchTimeout = std::chrono::milliseconds;
-inline constexpr FetchTimeout kDefaultFetchTimeout = std::chrono::minutes(10);  // For fetching one object.
 inline constexpr std::size_t kMaxInlineBytes = 100 << 10;
 inline constexpr std::size_t kNeverStored = ~std::size_t{0};
 
@@ -33,9 +32,9 @@ void store_as_a_whole(Value& value);
 // An ObjectRef among the arguments stands for its value.
 Call to_call(const nb::args& args, const nb::kwargs& kwargs, std::size_t max_inline_bytes = kMaxInlineBytes);
 
-nb::object to_python(const Value& value, FetchTimeout timeout = kDefaultFetchTimeout);
+nb::object to_python(const Value& value, FetchTimeout timeout = kObjectPatience);
 // Returns the value of an outcome that is done, or raises its error.
-nb::object to_python(const Outcome& outcome, FetchTimeout timeout = kDefaultFetchTimeout);
+nb::object to_python(const Outcome& outcome, FetchTimeout timeout = kObjectPatience);
 [[noreturn]] void raise_error(const Error& error, Origin origin);
 nb::object wait_and_read(Outcome& outcome, std::int64_t limit = 0);  // See Outcome::wait().
 

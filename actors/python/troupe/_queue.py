@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ._actors import ActorClass, ActorHandle, kill
-from ._native import ObjectRef
+from ._native import ObjectRef, cancel_at_exit
 from ._objects import cancel, wait
 from ._options import merged
 
@@ -58,6 +58,7 @@ def _limit(block: bool, timeout: float | None) -> float | None:
 
 
 def _answer(ref: ObjectRef[Any]) -> Any:
+    cancel_at_exit(ref)
     try:
         return ref.get()
     except KeyboardInterrupt:
@@ -68,6 +69,7 @@ def _answer(ref: ObjectRef[Any]) -> Any:
 async def _answer_async(ref: ObjectRef[Any]) -> Any:
     import asyncio
 
+    cancel_at_exit(ref)
     try:
         return await ref
     except asyncio.CancelledError:

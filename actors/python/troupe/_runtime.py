@@ -5,6 +5,7 @@ from __future__ import annotations
 import atexit
 import dataclasses
 import os
+import signal
 import sys
 import threading
 from collections.abc import Callable, Mapping, Sequence
@@ -224,6 +225,10 @@ def shutdown() -> None:
 def _at_exit() -> None:
     with _lock:
         _exiting.set()
+    # The wait for the last calls runs no Python code, so Python's own handler could not end it.
+    is_main = threading.current_thread() is threading.main_thread()
+    if is_main and signal.getsignal(signal.SIGINT) is signal.default_int_handler:
+        signal.signal(signal.SIGINT, signal.SIG_DFL)
     shutdown()
 
 

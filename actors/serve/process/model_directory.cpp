@@ -16,6 +16,7 @@
 #include "actors/serve/process/python_files.h"
 #include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/registry.h"
+#include "core/config/kept_files.h"
 #include "troupe/errors.h"
 #include "troupe/metrics.h"
 
@@ -67,12 +68,11 @@ ModelDirectory::ModelDirectory(ModelVersion version, Blobs blobs, std::string pr
     : version_(std::move(version)), blobs_(std::move(blobs)), program_(std::move(program)) {}
 
 ModelDirectory::~ModelDirectory() {
-  report_written_files();
+  keep_written_files();
   if (lock_ >= 0) ::close(lock_);
 }
 
-void ModelDirectory::report_written_files() const try {
-  constexpr std::size_t kMaxNamed = 20;
+void ModelDirectory::keep_written_files() const try {
   std::set<std::string> written;
   for (fs::recursive_directory_iterator at(path()), end; at != end; ++at) {
     fs::path name = at->path().filename();
@@ -85,13 +85,10 @@ void ModelDirectory::report_written_files() const try {
     }
   }
   if (written.empty()) return;
-  std::vector<std::string> named(written.begin(), written.end());
-  named.resize(std::min(named.size(), kMaxNamed));
-  if (written.size() > kMaxNamed) named.push_back(fmt::format("and {} more", written.size() - kMaxNamed));
+  auto kept = keep_files(path(), written, "model");
   std::string what = "the temporary directory of " + version_.name();
-  std::string why =
-      fmt::format("the files written there are deleted: {}; write data that must last to an absolute path",
-                  fmt::join(named, ", "));
+  std::string why = kept ? *kept + "; the next version starts without them, so use an absolute path for data"
+                         : "the files written there are lost: " + kept.error().message;
   std::printf("warning: %s: %s\n", what.c_str(), why.c_str());
   std::fflush(stdout);
   telemetry::tell_end(what, why, false);

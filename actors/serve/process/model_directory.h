@@ -25,7 +25,7 @@ class ModelDirectory {
 
   // `program` is the file to copy to kProgram. If it is empty, the directory gets the Python runner.
   ModelDirectory(ModelVersion version, Blobs blobs, std::string program);
-  ~ModelDirectory();  // Reports the files that the replicas have written, which are deleted with it.
+  ~ModelDirectory();  // Keeps the files that the replicas have written; see keep_files().
   ModelDirectory(const ModelDirectory&) = delete;
   ModelDirectory& operator=(const ModelDirectory&) = delete;
 
@@ -40,7 +40,7 @@ class ModelDirectory {
 
  private:
   void lock_against_cleaners();
-  void report_written_files() const;
+  void keep_written_files() const;
   void restore_model();
   void restore_runner() const;
 

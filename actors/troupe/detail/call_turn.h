@@ -13,8 +13,9 @@ class ActorRef;
 
 class CallTurn {
  public:
-  // Throws InvalidArgument for an empty handle.
-  explicit CallTurn(const std::shared_ptr<ActorRef>& actor);
+  // Throws InvalidArgument for an empty handle. An unordered turn holds no other call back, and only makes
+  // the program's exit wait for its call.
+  explicit CallTurn(const std::shared_ptr<ActorRef>& actor, bool is_ordered = true);
   CallTurn(const CallTurn& other);
   ~CallTurn();
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "core/os/process.h"
+#include "runtime/agent/tasks/task_files.h"
 #include "runtime/agent/tasks/task_id.h"
 #include "runtime/slurm/hostlist.h"
 
@@ -114,7 +115,7 @@ Launch plan_task(wire::Task::Reader task, const NodeSettings& node, const std::s
   launch.temporary_directory = id.temporary_directory();
   if (!node.owner) return launch;
   launch.owner_directory = node.owner->directory;
-  launch.tree_parent = fmt::format("{}/task-{}", node.owner->directory, id.name());
+  launch.tree_parent = fmt::format("{}/{}{}", node.owner->directory, kUserTaskPrefix, id.name());
   launch.account = node.owner->account;
   if (launch.account) launch.cgroup = id.cgroup();
   launch.cpu_units = bundle_resources(spec).units("cpu");

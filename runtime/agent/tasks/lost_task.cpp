@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <thread>
 
+#include "core/base/log.h"
 #include "core/os/account.h"
 #include "core/os/job_cgroup.h"
 #include "runtime/agent/tasks/task_environment.h"
@@ -40,23 +41,36 @@ bool kill_marked_processes(const TaskId& id) {
   return found;
 }
 
-// The task's owner is not recorded, so this looks in the directory of each user.
-// A user controls the contents of `path`, so they are removed with the rights of the user who owns `owned`.
-void remove_as_owner_of(const std::string& owned, const std::string& path) {
+// A user controls what `work` touches, so it runs with the rights of the user who owns `owned`.
+void as_owner_of(const std::string& owned, const auto& work) {
   struct stat info{};
   if (::lstat(owned.c_str(), &info) != 0) return;
   std::optional<Account> account;
   if (info.st_uid != ::geteuid()) account = Account{info.st_uid, info.st_gid, {}};
   if (account && ::geteuid() != 0) return;
   FileAccessAs as_owner(account);
-  remove_tree(path);
+  work();
 }
 
-void remove_upload_of_user(const TaskId& id, const std::string& users_directory) {
+void remove_copies(const TaskId& id, const std::string& parent, const std::string& owner_directory) {
+  remove_tree(parent + kSlurmDirectory);
+  auto kept = retire_work_directory(parent, owner_directory);
+  if (kept && kept->empty()) return;
+  log(Level::warning,
+      fmt::format("task {} was lost, and {}", id.name(), kept ? *kept : kept.error().message));
+}
+
+// The task's owner is not recorded, so this looks in the directory of each user.
+void remove_copies_of_user(const TaskId& id, const std::string& users_directory) {
   std::error_code error;
   for (std::filesystem::directory_iterator at(users_directory, error), end; !error && at != end;
-       at.increment(error))
-    remove_as_owner_of(at->path(), at->path() / ("task-" + id.name()));
+       at.increment(error)) {
+    as_owner_of(at->path(), [&] {
+      std::string parent = fmt::format("{}/{}{}", at->path().native(), kUserTaskPrefix, id.name());
+      remove_copies(id, parent, at->path());
+      ::rmdir(parent.c_str());
+    });
+  }
 }
 
 }  // namespace
@@ -66,11 +80,9 @@ void clean_up_lost_task(const TaskId& id, const std::string& directory, const st
   for (int round = 0; round < kMaxKillRounds && kill_marked_processes(id); ++round)
     std::this_thread::sleep_for(kKillRoundDelay);
   if (::geteuid() == 0) JobCgroup(id.cgroup()).remove();
-  remove_tree(directory + kWorkDirectory);
-  remove_tree(directory + kPartialWorkDirectory);
-  remove_tree(directory + kSlurmDirectory);
-  remove_upload_of_user(id, users_directory);
-  remove_as_owner_of(id.temporary_directory(), id.temporary_directory());
+  remove_copies(id, directory, "");
+  remove_copies_of_user(id, users_directory);
+  as_owner_of(id.temporary_directory(), [&] { remove_tree(id.temporary_directory()); });
   (void)write_result(directory, result);  // Without it, the next agent comes to the same conclusion.
 }
 

@@ -12,6 +12,7 @@
 
 #include "core/os/affinity.h"
 #include "core/text/utf8.h"
+#include "runtime/environment/spare_copies.h"
 
 namespace troupe::node_tasks {
 namespace {
@@ -186,6 +187,17 @@ void remove_tree(const std::string& path) {
     if (fs::is_directory(at->symlink_status(ignored))) ::chmod(at->path().c_str(), 0700);
   }
   fs::remove_all(path, error);
+}
+
+Result<std::string> retire_work_directory(const std::string& parent, const std::string& owner_directory) {
+  remove_tree(parent + kPartialWorkDirectory);
+  std::string task = std::filesystem::path(parent).filename();
+  if (task.starts_with(kUserTaskPrefix)) task.erase(0, kUserTaskPrefix.size());
+  auto kept = keep_written_files(parent, "job-" + task.substr(0, task.find('.')), owner_directory);
+  if (!kept) return kept;
+  remove_tree(parent + kWorkDirectory);
+  ::unlink((parent + kCopyState).c_str());
+  return kept;
 }
 
 }  // namespace troupe::node_tasks

@@ -35,6 +35,7 @@ inline constexpr const char* kControlFile = "/control";
 inline constexpr const char* kWorkDirectory = "/work";
 inline constexpr const char* kPartialWorkDirectory = "/work.new";
 inline constexpr const char* kSlurmDirectory = "/slurm";
+inline constexpr std::string_view kUserTaskPrefix = "task-";  // Of the copy's parent in a user's directory.
 inline constexpr const char* kAttachedFile = "/attached";
 inline constexpr const char* kAcknowledgedFile = "/acknowledged";
 
@@ -99,5 +100,8 @@ bool is_locked(int file);
 
 // Also removes directories that a job has made read-only.
 void remove_tree(const std::string& path);
+// Removes the task's copy of its uploaded directory from `parent`, apart from the files that it has written.
+// Returns the result of keep_written_files().
+Result<std::string> retire_work_directory(const std::string& parent, const std::string& owner_directory);
 
 }  // namespace troupe::node_tasks

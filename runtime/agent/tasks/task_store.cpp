@@ -38,6 +38,11 @@ bool has_running_task(const std::string& root) {
                      [](const auto& entry) { return static_cast<bool>(open_control(entry)); });
 }
 
+// The job's written files could not be moved out of it.
+bool has_work_directory(const std::string& task) {
+  return ::access((task + kWorkDirectory).c_str(), F_OK) == 0;
+}
+
 Result<UniqueFd> lock_root(const std::string& root, int attempts) {
   if (auto made = make_private_directory(root); !made) return made.error();
   Backoff backoff(std::chrono::milliseconds(10), std::chrono::milliseconds(64));
@@ -56,7 +61,9 @@ void remove_unused_siblings(const std::string& root) {
     std::string lock_path = sibling.string() + kLockFile;
     if (::access(lock_path.c_str(), F_OK) != 0) continue;
     auto lock = lock_file(lock_path, LockMode::exclusive);
-    if (lock && !has_running_task(sibling)) remove_tree(sibling);
+    if (lock && !has_running_task(sibling) &&
+        std::ranges::none_of(directory_entries(sibling), has_work_directory))
+      remove_tree(sibling);
   }
 }
 
@@ -128,8 +135,9 @@ void TaskStore::in_background(std::function<void()> work) {
 
 void TaskStore::keep_log(const std::string& directory) {
   std::uint64_t bytes = log_disk_usage(directory);
-  if (bytes == 0) return remove_tree(directory);
+  if (bytes == 0 && !has_work_directory(directory)) return remove_tree(directory);
   UniqueFd marker(::open((directory + kAcknowledgedFile).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+  if (has_work_directory(directory)) return;
   kept_.push_back({directory, bytes});
   kept_bytes_ += bytes;
   auto is_disk_full = [this] {

@@ -38,6 +38,6 @@ inline constexpr std::uint64_t kPullChunk = 4 << 20;
 inline constexpr std::uint64_t kPullAhead = 16;          // chunks that wait for their acknowledgement
 inline constexpr std::uint64_t kLongestPullText = 4096;  // of a failure
 inline constexpr int kPullKeepAliveMs = 2'000;           // a source that waits itself says so that often
-inline constexpr int kPullSilenceMs = 10'000;            // then the other side is taken for gone
+inline constexpr int kPullSilenceMs = 30'000;            // then the other side is taken for gone
 
 }  // namespace troupe

@@ -19,7 +19,7 @@ class Restart : public ::testing::Test {
     node_ = start_node("n1");
   }
   void start_head() {
-    head_ = scene_.start({bin("troupe"), "head", "--grace", "8"});
+    head_ = scene_.start({bin("troupe"), "head", "--grace", "8", "--heartbeat-timeout", "1s"});
     ASSERT_TRUE(head_.wait_for("listening on")) << "head: " << head_.seen;
   }
   Scene::Process start_node(const std::string& name) {

@@ -32,6 +32,7 @@ class Cluster:
 
     def start_head(self, standby=False):
         words = [self.bin + "/troupe", "head", "--host", self.network.address(0), "--grace", GRACE]
+        words += ["--heartbeat-timeout", "1s"]  # Some stops and cuts are meant to outlast it.
         program = self.start("head", "head", 0, words + (["--standby"] if standby else []))
         if standby:
             self.standby = program

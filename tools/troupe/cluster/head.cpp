@@ -36,7 +36,6 @@
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cluster/credentials.h"
 #include "tools/troupe/cluster/head_storage.h"
-#include "tools/troupe/cluster/heartbeat_timeout.h"
 #include "tools/troupe/cluster/lifeline.h"
 #include "tools/troupe/cluster/standby.h"
 #include "tools/troupe/command.h"
@@ -50,6 +49,9 @@ constexpr std::size_t kMostFormer = 100;  // addresses in the cluster file
 constexpr auto kRedisCheck = 1 * kj::SECONDS;
 constexpr auto kOwnershipCheck = 500 * kj::MILLISECONDS;
 constexpr auto kLastPatience = 15 * kj::SECONDS;  // with a store that does not answer
+
+// TCP gives a silent peer the same time.
+constexpr std::chrono::milliseconds kDefaultHeartbeatTimeout(kSilentPeerMs);
 
 struct Options {
   std::string host = "127.0.0.1";
@@ -387,11 +389,10 @@ Run add_head(App& app) {
   add_certificate_options(app, options->certificates);
   app.add_option("--lifeline", options->lifeline, "descriptor of a pipe; the head exits when it closes")
       ->hide();
-  set_help(app,
-           {.notes = {"A Redis URL has one of these forms:", "redis://[:password@]host[:port][/db]",
-                      "redis+sentinel://host[:port][,host[:port]...]/master",
-                      "With rediss instead of redis, the connection uses TLS."},
-            .examples = {"troupe head", "troupe head --host 10.0.0.1 --port 7000 --heartbeat-timeout 5s"}});
+  set_help(app, {.notes = {"A Redis URL has one of these forms:", "redis://[:password@]host[:port][/db]",
+                           "redis+sentinel://host[:port][,host[:port]...]/master",
+                           "With rediss instead of redis, the connection uses TLS."},
+                 .examples = {"troupe head", "troupe head --host 10.0.0.1 --port 7000"}});
   return [options] { return head(*options); };
 }
 

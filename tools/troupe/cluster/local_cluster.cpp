@@ -15,8 +15,9 @@
 #include "core/auth/tls_settings.h"
 #include "core/blobs/blob_directory.h"
 #include "core/config/find_cluster.h"
+#include "core/config/kept_files.h"
 #include "core/os/process_tree.h"
-#include "tools/troupe/cluster/heartbeat_timeout.h"
+#include "runtime/agent/upload_scratch.h"
 #include "tools/troupe/command.h"
 
 namespace troupe::tools {
@@ -26,7 +27,7 @@ using Clock = std::chrono::steady_clock;
 constexpr auto kStartPatience = std::chrono::seconds(90);
 constexpr auto kEndPatience = std::chrono::seconds(10);
 // The head waits much longer for a silent node. This sets how long callers wait for news of a dead worker.
-constexpr auto kOnlyNodeTimeout = std::max(kDefaultHeartbeatTimeout, std::chrono::milliseconds(5000));
+constexpr const char* kHeartbeatTimeout = "5s";
 constexpr int kLifeline = 3;
 constexpr const char* kPrefix = "troupe-run-";
 
@@ -47,6 +48,21 @@ std::string temporary() {
   return given != nullptr && *given == '/' ? given : "/tmp";
 }
 
+// The nodes' logs end with the cluster, so its kept files get a directory that can be named afterward.
+std::string kept_files_of(const std::filesystem::path& folder) {
+  auto kept = kept_files_directory();
+  return kept ? *kept + "/" + folder.filename().string() : "";
+}
+
+void remove_folder(const std::filesystem::path& folder) {
+  bool has_all = true;
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(folder / "nodes", error), end; !error && at != end;
+       at.increment(error))
+    has_all = rescue_written_files(at->path()) && has_all;
+  if (has_all) std::filesystem::remove_all(folder, error);
+}
+
 // Folders of runs that were killed before they could tidy up.
 void remove_abandoned() {
   std::error_code bad;
@@ -58,7 +74,7 @@ void remove_abandoned() {
       continue;
     if (now - at->last_write_time(gone) < std::chrono::minutes(2)) continue;
     UniqueFd lock(::open((at->path() / "lock").c_str(), O_RDWR | O_CLOEXEC));
-    if (lock && ::flock(lock.get(), LOCK_EX | LOCK_NB) == 0) std::filesystem::remove_all(at->path(), gone);
+    if (lock && ::flock(lock.get(), LOCK_EX | LOCK_NB) == 0) remove_folder(at->path());
   }
 }
 
@@ -81,15 +97,11 @@ LocalCluster::LocalCluster(int nodes, const std::vector<std::string>& node_argum
     lifeline_end_ = std::move(pipe->reader);
     lifeline_ = std::move(pipe->writer);
     members_.reserve(static_cast<std::size_t>(nodes) + 1);
-    std::vector<std::string> head = {"head"};
-    if (nodes == 1)
-      head.insert(head.end(), {"--heartbeat-timeout", std::to_string(kOnlyNodeTimeout.count())});
-    address_ = await_line(start("head", std::move(head)), "head: listening on ");
+    address_ =
+        await_line(start("head", {"head", "--heartbeat-timeout", kHeartbeatTimeout}), "head: listening on ");
     for (int i = 1; i <= nodes; ++i) {
-      std::vector<std::string> arguments = {"node", "--head", address_, "--name", "n" + std::to_string(i),
-                                            "--head-timeout", "0",
-                                            // The logs end with the cluster.
-                                            "--lines-per-second", "100000"};
+      std::vector<std::string> arguments = {
+          "node", "--head", address_, "--name", "n" + std::to_string(i), "--head-timeout", "0"};
       arguments.insert(arguments.end(), node_arguments.begin(), node_arguments.end());
       start("node-" + std::to_string(i), std::move(arguments));
     }
@@ -117,6 +129,7 @@ LocalCluster::Member& LocalCluster::start(const std::string& name, std::vector<s
   if (whose_ == Whose::programs) own.push_back("TROUPE_HOME=" + folder_);
   // The cluster is for a moment; models are the user's.
   if (auto blobs = blobs_path(); blobs) own.push_back("TROUPE_BLOBS=" + *blobs);
+  own.push_back(std::string(kKeptFilesVariable) + "=" + kept_files_of(folder_));
   options.environment = overlay_environment(own, {"TROUPE_HEAD"});
   options.fds = {{null.get(), 0}, {out->writer.get(), 1}, {err.get(), 2}, {lifeline_end_.get(), kLifeline}};
   options.death_signal = SIGTERM;
@@ -188,8 +201,9 @@ void LocalCluster::end() {
   }
   members_.clear();
   kill_children_except({});
-  std::error_code ignored;
-  std::filesystem::remove_all(folder_, ignored);
+  remove_folder(folder_);
+  if (std::string kept = kept_files_of(folder_); ::access(kept.c_str(), F_OK) == 0)
+    std::fprintf(stderr, "troupe: the files written to temporary directories are kept in %s\n", kept.c_str());
 }
 
 }  // namespace troupe::tools

@@ -28,6 +28,7 @@
 #include "core/telemetry/scrape.h"
 #include "runtime/agent/job_owner.h"
 #include "runtime/agent/node_agent.h"
+#include "runtime/agent/upload_scratch.h"
 #include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
@@ -63,7 +64,6 @@ struct Options {
   ResourceOptions resources;
   std::vector<std::string> labels;
   std::optional<std::chrono::milliseconds> head_patience;
-  int lines_per_second = 200;
   int lifeline = -1;
   std::string health_check;
   std::optional<std::chrono::milliseconds> health_check_interval, health_check_timeout;
@@ -132,7 +132,8 @@ std::string default_state(const std::string& name) {
     std::filesystem::remove_all(at->path() / "user-objects", gone);
   }
   std::sort(ended.rbegin(), ended.rend());
-  for (std::size_t i = kOldStates; i < ended.size(); ++i) std::filesystem::remove_all(ended[i].second, bad);
+  for (std::size_t i = kOldStates; i < ended.size(); ++i)
+    if (rescue_written_files(ended[i].second)) std::filesystem::remove_all(ended[i].second, bad);
   return all + "/" + (name.empty() ? "node" : name) + "." + std::to_string(::getpid());
 }
 
@@ -264,7 +265,6 @@ int node(Options options) {
   agent_options.price = options.price;
   agent_options.gpu_idle = options.gpu_idle.value_or(5min);
   agent_options.reaps_orphans = true;
-  agent_options.lines_per_second = options.lines_per_second;
   agent_options.object_memory =
       bytes_of("--object-memory", options.resources.object_memory, default_object_memory());
   agent_options.object_disk = bytes_of("--object-disk", options.resources.object_disk, kDefaultObjectDisk);
@@ -398,10 +398,6 @@ Run add_node(App& app) {
        "time until something else shuts down the node; jobs that would run longer are not placed on it",
        "unlimited"},
       {.min = 1ms, .max = 1'000'000'000s});
-  add_integer(app, options->lines_per_second,
-              {"--lines-per-second", "N",
-               "rate limit for the output that a worker forwards to its driver; the log keeps every line"},
-              1, 1'000'000);
   add_value(app, options->users_directory,
             {"--users-dir", "DIR", "directory for the programs, uploads and journals of users' jobs",
              "/var/lib/troupe-users for root, or else $TROUPE_HOME/users"});

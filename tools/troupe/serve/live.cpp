@@ -34,6 +34,7 @@ void print_lost(const serve::GatewayStatus& gateway) {
 template <class T>
 T await_controller(Future<T> result) {
   if (!result.wait_for(kGatewayTimeout)) {
+    result.cancel();
     throw Failed(
         fmt::format("the serving controller (actor {}) did not respond within 60s; see `troupe list actors`",
                     serve::kControllerName));

@@ -447,12 +447,11 @@ TEST_F(NodeAgentTest, ProgramsWithThreadsAreExecuted) {
   });
 }
 
-TEST_F(NodeAgentTest, OutputIsLimitedAndTheRestCounted) {
+TEST_F(NodeAgentTest, ABurstOfOutputArrivesWhole) {
   start_job("spam");
   place(101, {1});
   until([&] { return seen_->lines[101] + seen_->dropped[101] >= 5000; });
-  EXPECT_GE(seen_->lines[101], 400u);
-  EXPECT_LT(seen_->lines[101], 2000u);
+  EXPECT_EQ(seen_->dropped[101], 0u);
 }
 
 TEST_F(NodeAgentTest, WorkersSeeTheirGpusOnly) {

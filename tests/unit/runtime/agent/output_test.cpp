@@ -7,7 +7,6 @@
 #include <fstream>
 
 #include "core/control/loop.h"
-#include "runtime/agent/line_limit.h"
 #include "runtime/agent/line_reader.h"
 #include "runtime/agent/log_file.h"
 #include "runtime/agent/machine.h"
@@ -16,21 +15,6 @@ namespace troupe {
 namespace {
 
 using namespace std::chrono_literals;
-
-TEST(LineLimitTest, PassesABurstThenTheRateAndCountsTheRest) {
-  LineLimit limit(200);
-  LineLimit::Time now{1h};
-  int passed = 0;
-  for (int i = 0; i < 1000; ++i) passed += limit.pass(now);
-  EXPECT_EQ(passed, 400);
-  EXPECT_EQ(limit.take_dropped(), 600u);
-  EXPECT_EQ(limit.take_dropped(), 0u);
-  passed = 0;
-  for (int i = 0; i < 10'000; ++i) passed += limit.pass(now += 1ms);
-  EXPECT_NEAR(passed, 2000, 1);
-  for (int i = 0; i < 500; ++i) passed += limit.pass(now + 1h);
-  EXPECT_NEAR(passed, 2400, 2);  // never more than a burst is saved up
-}
 
 class LogFileTest : public ::testing::Test {
  protected:

@@ -45,7 +45,7 @@ class Workloads:
         self._per_node = len(gpus) // self._nodes
         if len(gpus) % self._nodes != 0:
             print(f"  GPU {gpus[-1]} is left out, because the nodes need equally many")
-        cluster.start("listening", "head", "--heartbeat-timeout", "10s")
+        cluster.start("listening", "head")
         for index in range(self._nodes):
             cluster.environment["CUDA_VISIBLE_DEVICES"] = ",".join(
                 gpus[index * self._per_node : (index + 1) * self._per_node]
