@@ -3,16 +3,15 @@
 import signal
 import subprocess
 import sys
-import time
 import unittest
 
 from python_case import TIMEOUT
-from support.cluster import ClusterCase
+from support.cluster import Cluster, ClusterCase
 from support.processes import wait_for_output
 from support.waiting import wait_until
 
 PRELUDE = """
-import asyncio, os, signal, sys, threading, time, troupe
+import asyncio, os, signal, sys, time, troupe
 
 class Ledger:
     def __init__(self, start=0):
@@ -115,7 +114,8 @@ troupe.remote(lambda: open("model.pt", "w").write("weights")).remote().get()"""
         queue = (
             "queue = troupe.Queue(actor_options=dict(name='q', lifetime='detached', get_if_exists=True))\n"
         )
-        reader = "threading.Thread(target=queue.get, daemon=True).start(); time.sleep(0.2); queue.qsize()"
+        reader = "loop = asyncio.new_event_loop(); task = loop.create_task(queue.get_async())\n"
+        reader += "loop.run_until_complete(asyncio.sleep(0)); queue.qsize()"
         self.call(*self.command(queue + "queue.qsize(); " + reader))
         self.assertIn("item", self.call(*self.command(queue + "queue.put('item'); print(queue.get(False))")))
 
@@ -123,9 +123,13 @@ troupe.remote(lambda: open("model.pt", "w").write("weights")).remote().get()"""
         code = "actor = ledger('paused'); actor.add.remote(1).get(); input('ready\\n')\n"
         program = self.start(*self.command(code + "print(actor.read.remote().get())"))
         wait_for_output(program, "ready\n")
-        self.addCleanup(self.node.send_signal, signal.SIGCONT)
-        self.node.send_signal(signal.SIGSTOP)
-        time.sleep(5)
+        # The pause lasts until a head with a short timeout has given up on a node that paused later.
+        impatient = self.enterContext(Cluster())
+        impatient.start_head("--heartbeat-timeout", "4s")
+        for node in (self.node, impatient.start_node()):
+            self.addCleanup(node.send_signal, signal.SIGCONT)
+            node.send_signal(signal.SIGSTOP)
+        wait_until(lambda: not any(node["alive"] for node in impatient.listed("nodes")))
         self.node.send_signal(signal.SIGCONT)
         program.stdin.write(b"\n")
         program.stdin.flush()
