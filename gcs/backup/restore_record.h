@@ -24,7 +24,7 @@ struct RestoreRecord {
 
   Stage stage = Stage::incomplete;
   std::int64_t backup_time = 0, restore_time = 0;  // Unix milliseconds.
-  std::string cluster_key;                         // It replaces the one that follows from the state's path.
+  std::string cluster_key;                         // The cluster's ID, for a store that has none.
 
   std::string backup_name() const;  // "a backup of 2025-01-31 02:00:00"
   // Returns what the head does not know.

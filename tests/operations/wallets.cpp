@@ -2,7 +2,7 @@
 // another field in its messages, in its constructor's argument and in its state.
 //
 // A wallet is a named actor, the child of one, or a key. In commands, it is `ID KEY`, with the key - for
-// none. With -DNO_KEYS, it uses only what release 0.4 has.
+// none.
 #include <unistd.h>
 
 #include <map>
@@ -96,11 +96,8 @@ inline constexpr auto troupe::actor<Wallet> =
         .constructor<>()
         .constructor<Terms>()
         .methods<&Wallet::credit, &Wallet::transfer, &Wallet::transfer_and_wait, &Wallet::open_child,
-#ifndef NO_KEYS
                  &Wallet::transfer_later, &Wallet::release, &Wallet::draw, &Wallet::repeat, &Wallet::tick,
-                 &Wallet::forget,
-#endif
-                 &Wallet::subscribe, &Wallet::publish, &Wallet::state, &Wallet::process>();
+                 &Wallet::forget, &Wallet::subscribe, &Wallet::publish, &Wallet::state, &Wallet::process>();
 
 long Wallet::transfer(long id, long amount, const WalletHandle& to) {
   to.tell<&Wallet::credit>(spend(id, amount));
@@ -125,7 +122,6 @@ long Wallet::open_child(long id, const std::string& name) {
   return books_.replies[id] = static_cast<long>(books_.children.back().id().value);
 }
 
-#ifndef NO_KEYS
 long Wallet::transfer_later(long id, long amount, const WalletHandle& to) {
   troupe::context().set_timer<&Wallet::release>(std::to_string(id), std::chrono::milliseconds(10 * amount),
                                                 spend(id, amount), to);
@@ -151,7 +147,6 @@ long Wallet::forget() {
   troupe::context().delete_key();
   return 0;
 }
-#endif
 
 void credit_from_function(const WalletHandle& to, long id) { to.tell<&Wallet::credit>(Payment{id, 1}); }
 
@@ -162,9 +157,7 @@ WalletHandle read_wallet(std::istream& words) {
   std::string actor;
   std::string key;
   words >> actor >> key;
-#ifndef NO_KEYS
   if (key != "-") return troupe::find<Wallet>(actor, key);
-#endif
   return WalletHandle(troupe::ActorId{std::stoull(actor)});
 }
 
@@ -181,13 +174,10 @@ WalletHandle open_wallet(std::istream& words) {
   if (isolation != "owned") options.detached();
   if (isolation == "light") options.light();
   if (journal == "none") return troupe::spawn<Wallet>(options);
-  auto durable = troupe::Durable().journal(journal == "node"    ? troupe::JournalLocation::node()
-                                           : journal == "store" ? troupe::JournalLocation::store()
-                                                                : troupe::JournalLocation::shared(journal));
-  durable.snapshot_every(BUILD == 1 ? 3 : 0);
-#ifndef NO_KEYS
-  if (partitions > 0) durable.by_key(partitions).unload_after(std::chrono::milliseconds(20));
-#endif
+  troupe::Durable durable = durable_in(journal);
+  if (journal != "default")
+    durable.snapshot_every(BUILD == 1 ? 3 : 0).unload_after(std::chrono::milliseconds(20));
+  if (partitions > 0) durable.by_key(partitions);
   if (opening == 0) return troupe::spawn<Wallet>(options.durable(durable));
   return troupe::spawn<Wallet>(options.durable(durable), Terms{opening});
 }
@@ -207,12 +197,10 @@ troupe::Future<long> start_call(const WalletHandle& wallet, const std::string& m
   if (method == "subscribe") return wallet.call<&Wallet::subscribe>(to);
   if (method == "publish") return wallet.call<&Wallet::publish>(id, amount);
   if (method == "transfer_and_wait") return wallet.call<&Wallet::transfer_and_wait>(id, amount, to);
-#ifndef NO_KEYS
   if (method == "transfer_later") return wallet.call<&Wallet::transfer_later>(id, amount, to);
   if (method == "draw") return wallet.call<&Wallet::draw>(id);
   if (method == "repeat") return wallet.call<&Wallet::repeat>(id, amount);
   if (method == "forget") return wallet.call<&Wallet::forget>();
-#endif
   return wallet.call<&Wallet::credit>(Payment{id, amount});
 }
 
@@ -232,9 +220,7 @@ long run_for_service(const std::string& command, std::istream& words) {
   WalletHandle service = open_wallet(words);
   if (command == "take_over") service.take_over().get();
   if (command == "roll_back") service.take_over(troupe::TakeOverOptions().discard_unread_state()).get();
-#ifndef NO_KEYS
   if (command == "replace_arguments") service.take_over(troupe::TakeOverOptions().replace_arguments()).get();
-#endif
   return static_cast<long>(service.id().value);
 }
 

@@ -1,0 +1,121 @@
+#include "gcs/control_store/restore_plan.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <set>
+
+namespace troupe::gcs {
+namespace {
+
+Error restore_conflict(std::string why) { return {ErrorKind::mismatch, std::move(why)}; }
+
+bool is_same_child(const ActorSpec& kept, const ActorSpec& exported) {
+  return kept.class_name == exported.class_name && kept.name == exported.name &&
+         kept.owner == exported.owner && kept.partitioning.count == exported.partitioning.count &&
+         kept.partitioning.index == exported.partitioning.index;
+}
+
+// A process that hosts only an actor of the service exits before the restore.
+bool may_spawn_later(const ControlStore& core, ActorId id, const std::set<ActorId>& service) {
+  const ProcessRecord* spawner = core.process(spawner_of(id));
+  if (spawner == nullptr || (id.value & kActorsPerProcess) <= spawner->spawned) return false;
+  return spawner->light ||
+         !spawner->hosted.any([&](const ActorRecord& one) { return service.contains(one.spec->actor); });
+}
+
+Result<std::shared_ptr<ActorSpec>> plan_child(const ControlStore& core, ActorSpec child,
+                                              const std::set<ActorId>& service) {
+  const ActorRecord* record = core.actor(child.actor);
+  if (service.contains(child.actor) && is_same_child(*record->settled_spec(), child)) {
+    auto spec = std::make_shared<ActorSpec>(*record->settled_spec());
+    if (spec->durability->key != child.durability->key) spec->args = child.args;
+    return spec;
+  }
+  bool is_taken = record != nullptr ? !record->is_deleted() || record->in_job.linked
+                                    : core.gang({child.actor.value}) != nullptr ||
+                                          may_spawn_later(core, child.actor, service);
+  if (is_taken || core.named(child.full_name())) {
+    return restore_conflict(
+        fmt::format("cannot get its child {} back, because its {} is in use; to restore a whole cluster, use "
+                    "`troupe restore`",
+                    child.name.empty() ? to_string(child.actor) : child.name, is_taken ? "ID" : "name"));
+  }
+  if (Cause invalid = ControlStore::check_spec(child)) return *invalid;
+  child.seat = {};
+  return std::make_shared<ActorSpec>(std::move(child));
+}
+
+}  // namespace
+
+std::vector<ActorId> list_service(const ControlStore& core, ActorId root) {
+  std::vector<ActorId> all{root};
+  for (std::size_t i = 0; i < all.size(); ++i) all.append_range(core.followers_of(all[i]));
+  return all;
+}
+
+Result<RestorePlan> plan_restore(const ControlStore& core, const ActorRecord& root,
+                                 const std::vector<SpecPtr>& exported) {
+  const ActorSpec& first = *root.settled_spec();
+  const std::set<ActorId> service(std::from_range, list_service(core, first.actor));
+  const std::size_t own_count = std::max<std::size_t>(first.partitions(), 1);
+  RestorePlan plan;
+  if (std::ranges::contains(exported, nullptr)) {
+    if (exported.size() != 1 && exported.size() != own_count)
+      return restore_conflict(
+          fmt::format("has {} partitions, and the export has {}", own_count, exported.size()));
+    for (std::size_t i = 0; i < exported.size(); ++i)
+      plan.specs.push_back(core.actor({first.actor.value + i})->settled_spec());
+    return plan;
+  }
+  const KeyPartitioning& keys = exported.front()->partitioning;
+  if (keys.count != first.partitioning.count || keys.index != first.partitioning.index) {
+    return restore_conflict(fmt::format(
+        "has {} partitions, and the export {}", first.partitioning.count,
+        keys.count == first.partitioning.count ? "is of another one" : fmt::format("has {}", keys.count)));
+  }
+  const bool has_children = exported.size() > own_count;
+  std::map<ActorId, ActorId> new_ids;
+  std::set<ActorId> restored;
+  for (const SpecPtr& one : exported) {
+    const std::uint64_t index = one->actor.value - exported.front()->actor.value;
+    const bool is_child = index >= own_count;
+    if (!one->durability || (is_child && (!one->follows_owner || !new_ids.contains(one->owner))))
+      return restore_conflict("cannot be restored from an export whose actors do not form a service");
+    ActorSpec child = *one;
+    child.owner = is_child ? new_ids.at(one->owner) : ActorId();
+    child.user = first.user;
+    auto spec = is_child
+                    ? plan_child(core, std::move(child), service)
+                    : std::make_shared<ActorSpec>(*core.actor({first.actor.value + index})->settled_spec());
+    if (!spec) return spec.error();
+    // A constructor finds its children by keys that follow from its own.
+    if (has_children) (*spec)->durability->key = one->durability->key;
+    if (!restored.insert(new_ids[one->actor] = (*spec)->actor).second)
+      return restore_conflict(fmt::format("has the ID {} of one of its children", to_string((*spec)->actor)));
+    plan.specs.push_back(std::move(*spec));
+  }
+  std::ranges::set_difference(service, restored, std::back_inserter(plan.surplus));
+  return plan;
+}
+
+// Its incarnations continue, because nodes and callers remember those that have ended.
+ActorRecord& ControlStore::recreate_follower(const SpecPtr& spec, Actions& out) {
+  std::uint32_t incarnation = 0;
+  if (auto deleted = actors_.find(spec->actor); deleted != actors_.end()) {
+    incarnation = deleted->second.incarnation;
+    std::erase(dead_actors_, spec->actor);
+    erase_dead_actor(spec->actor, out);
+  }
+  if (is_future(spawner_of(spec->actor))) {
+    const int counter = static_cast<int>(Counter::process);
+    next_[counter] = limits_[counter] = spawner_of(spec->actor).value + 1;
+    persist(Table::counters, counter, out);
+  }
+  if (!spec->name.empty()) names_.emplace(spec->full_name(), spec->actor);
+  ActorRecord& record = add_actor(spec, actors_.at(spec->owner).next_job(), out);
+  record.incarnation = incarnation;
+  return record;
+}
+
+}  // namespace troupe::gcs

@@ -1,0 +1,124 @@
+"""The files and logs that jobs, programs and applications leave on nodes, which may be removed."""
+
+import json
+import os
+import shutil
+import signal
+import unittest
+
+from support.cluster import ClusterCase
+from support.serving import fetch
+from support.waiting import wait_until
+
+JOB = "mkdir out; head -c 3000000 /dev/zero >out/model; : >empty; echo : >run; chmod +x run; ln -s out/model best; seq 300000"
+
+APPLICATION = """
+async def app(scope, receive, send):
+    if scope["type"] != "http":
+        return
+    with open("notes.txt", "a") as notes:
+        notes.write("note")
+    await send({"type": "http.response.start", "status": 200, "headers": []})
+    await send({"type": "http.response.body", "body": open("notes.txt", "rb").read()})
+"""
+
+
+class FilesCase(ClusterCase):
+    def troupe(self, *arguments, **settings):
+        return self.call("troupe", *arguments, **settings)
+
+    def kept(self):
+        return json.loads(self.troupe("files", "list", "--json"))
+
+    def fetch_only_directory(self):
+        (kept,) = self.kept()
+        self.troupe("files", "fetch", kept["name"], "fetched")
+        return self.work / "fetched"
+
+
+class Jobs(FilesCase):
+    def run_job(self):
+        (self.work / "code").mkdir()
+        (self.work / "code" / "input").write_text("uploaded")
+        submit = ("job", "submit", "--json", "--upload-workdir", "--workdir", "code", "--", "sh", "-c", JOB)
+        job = json.loads(self.troupe(*submit).splitlines()[-1])["job"]
+        self.troupe("job", "wait", job)
+        return job
+
+    def check_files(self):
+        fetched = self.fetch_only_directory()
+        self.assertEqual(sorted(path.name for path in fetched.iterdir()), ["best", "empty", "out", "run"])
+        self.assertEqual(
+            ((fetched / "best").read_bytes(), os.readlink(fetched / "best")), (bytes(3_000_000), "out/model")
+        )
+        self.assertEqual([os.access(fetched / name, os.X_OK) for name in ("run", "empty")], [True, False])
+
+    def test_files_are_fetched_from_a_node(self):
+        self.start_head()
+        self.start_node("--name", "n1", TROUPE_KEPT_FILES=str(self.directory / "disk"))
+        job = self.run_job()
+        (kept,) = self.kept()
+        self.assertEqual(kept["node"], "n1")
+        self.assertIn(f"troupe files fetch {kept['name']}", self.troupe("job", "logs", job))
+        self.check_files()
+        self.assertIn("new or empty", self.troupe("files", "fetch", kept["name"], "fetched", status=1))
+        self.assertIn("troupe files list", self.troupe("files", "fetch", "absent", status=1))
+
+    def test_files_and_logs_outlive_an_autoscaled_node(self):
+        (self.work / "fleet.yaml").write_text(
+            "{idle_timeout: 3s, types: {small: {provider: local, cpus: 1, max: 1}}}"
+        )
+        # The head resolves this to another directory than its nodes do, as if they were other machines.
+        self.start_head("--autoscale", "fleet.yaml", TROUPE_KEPT_FILES="/proc/self/cwd/kept")
+        job = self.run_job()
+        program = "import troupe; troupe.init(); troupe.remote(lambda: print('from a worker')).remote().get()"
+        self.call("python3", "-c", program)
+        wait_until(lambda: not any(node["alive"] for node in self.listed("nodes")))
+        shutil.rmtree(self.directory / "home" / "head" / "nodes", ignore_errors=True)
+        self.check_files()
+        lines = self.troupe("job", "logs", job, "--all").splitlines()
+        self.assertEqual(lines[:300_000], [str(number + 1) for number in range(300_000)])
+        self.assertIn("from a worker", self.troupe("logs", f"job:{job + 1}"))
+
+
+class Applications(FilesCase):
+    def setUp(self):
+        super().setUp()
+        self.start_head()
+        self.node = self.start_node(TMPDIR=str(self.directory))
+        (self.work / "shop").mkdir()
+
+    def deploy(self, *options, status=0, settings=""):
+        with (self.work / "shop" / "main.py").open("a") as source:
+            source.write(APPLICATION)
+        (self.work / "shop" / "shop.yaml").write_text(f"name: shop\napplication: main:app\n{settings}")
+        return self.troupe("serve", "deploy", "shop/shop.yaml", "--port", "0", *options, status=status)
+
+    def check_update(self, settings):
+        address = json.loads(self.deploy("--json", settings=settings).splitlines()[-1])["address"]
+        self.deploy(settings=settings)
+        self.assertEqual(fetch(address), (200, "note"))
+        self.assertRegex(
+            self.deploy(settings=settings, status=1), "was not updated.*notes.txt.*--leave-files"
+        )
+        self.assertEqual(fetch(address), (200, "notenote"))
+        self.deploy("--leave-files", settings=settings)
+        wait_until(self.kept)
+        self.assertEqual((self.fetch_only_directory() / "notes.txt").read_text(), "notenote")
+
+    def test_an_update_leaves_written_files_only_on_request(self):
+        self.check_update("")
+
+    def test_the_same_holds_for_replicas_with_reservations(self):
+        self.check_update("cpus: 0.5")
+
+    def test_the_files_of_a_killed_gateway_are_kept(self):
+        fetch(json.loads(self.deploy("--json").splitlines()[-1])["address"])
+        (gateway,) = [actor for actor in self.listed("actors") if actor["class"].endswith("Gateway")]
+        os.kill(gateway["pid"], signal.SIGKILL)
+        wait_until(self.kept)
+        self.assertEqual((self.fetch_only_directory() / "notes.txt").read_text(), "note")
+
+
+if __name__ == "__main__":
+    unittest.main()
