@@ -32,6 +32,10 @@ struct RestoreRecord {
   bool is_recent(std::int64_t now) const;
 };
 
+// Returns the directory of the names of a cluster's journal blobs. Each restored state has its own, because
+// it may share the blob store with the state that it was copied from. Without a restore, the time is 0.
+std::string journal_blob_names(const std::string& cluster, std::int64_t restore_time);
+
 // Returns nothing if the state was not restored. Fails with mismatch if the file has an unknown format.
 Result<std::optional<RestoreRecord>> read_restore_record(const std::string& state);
 Result<void> write_restore_record(const std::string& state, const RestoreRecord& record);

@@ -41,9 +41,33 @@ Result<std::shared_ptr<ActorSpec>> plan_child(const ControlStore& core, ActorSpe
                     "`troupe restore`",
                     child.name.empty() ? to_string(child.actor) : child.name, is_taken ? "ID" : "name"));
   }
-  if (Cause invalid = ControlStore::check_spec(child)) return *invalid;
+  if (Cause invalid = child.partitioning.index == 0 ? ControlStore::check_spec(child) : nullptr)
+    return *invalid;
   child.seat = {};
   return std::make_shared<ActorSpec>(std::move(child));
+}
+
+// The file may have been edited. Other code takes the IDs after a first partition for its other partitions.
+bool is_well_formed(const std::vector<SpecPtr>& exported) {
+  std::map<ActorId, SpecPtr> earlier;
+  std::int64_t missing_partitions = 0;
+  for (const SpecPtr& one : exported) {
+    if (!one->durability || (one->actor.value & kActorsPerProcess) == 0) return false;
+    missing_partitions += std::max<int>(one->partitions(), 1) - 1;
+    if (!earlier.empty()) {
+      auto owner = earlier.find(one->owner);
+      if (!one->follows_owner || one->detached || owner == earlier.end()) return false;
+      if (const std::uint16_t index = one->partitioning.index; index > 0) {
+        bool is_partition = index < owner->second->partitions() &&
+                            one->actor.value == one->owner.value + index && one->name.empty() &&
+                            one->resources == owner->second->resources;
+        if (!is_partition) return false;
+        --missing_partitions;
+      }
+    }
+    if (!earlier.emplace(one->actor, one).second) return false;
+  }
+  return missing_partitions == 0;
 }
 
 }  // namespace
@@ -59,6 +83,9 @@ Result<RestorePlan> plan_restore(const ControlStore& core, const ActorRecord& ro
   const ActorSpec& first = *root.settled_spec();
   const std::set<ActorId> service(std::from_range, list_service(core, first.actor));
   const std::size_t own_count = std::max<std::size_t>(first.partitions(), 1);
+  for (std::size_t i = 1; i < own_count; ++i)
+    if (!service.contains({first.actor.value + i}))
+      return restore_conflict(fmt::format("has lost its partition {}", i));
   RestorePlan plan;
   if (std::ranges::contains(exported, nullptr)) {
     if (exported.size() != 1 && exported.size() != own_count)
@@ -68,6 +95,8 @@ Result<RestorePlan> plan_restore(const ControlStore& core, const ActorRecord& ro
       plan.specs.push_back(core.actor({first.actor.value + i})->settled_spec());
     return plan;
   }
+  if (!is_well_formed(exported))
+    return restore_conflict("cannot be restored from an export whose actors do not form a service");
   const KeyPartitioning& keys = exported.front()->partitioning;
   if (keys.count != first.partitioning.count || keys.index != first.partitioning.index) {
     return restore_conflict(fmt::format(
@@ -80,8 +109,6 @@ Result<RestorePlan> plan_restore(const ControlStore& core, const ActorRecord& ro
   for (const SpecPtr& one : exported) {
     const std::uint64_t index = one->actor.value - exported.front()->actor.value;
     const bool is_child = index >= own_count;
-    if (!one->durability || (is_child && (!one->follows_owner || !new_ids.contains(one->owner))))
-      return restore_conflict("cannot be restored from an export whose actors do not form a service");
     ActorSpec child = *one;
     child.owner = is_child ? new_ids.at(one->owner) : ActorId();
     child.user = first.user;

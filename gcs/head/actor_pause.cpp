@@ -44,6 +44,12 @@ wire::JobClient::Client find_worker(HeadState& head, ActorId actor) {
                  "is not running: " + (reason.empty() ? "it is starting" : reason));
 }
 
+std::uint64_t connection_of(HeadState& head, ActorId actor) {
+  const ActorRecord* record = head.core().actor(actor);
+  const ClientOutbox* worker = record != nullptr ? head.client(record->process) : nullptr;
+  return worker != nullptr ? worker->generation() : UINT64_MAX;
+}
+
 kj::Promise<void> repeat_until(HeadState& head, const std::function<kj::Promise<void>()>& attempt,
                                kj::TimePoint deadline) {
   return kj::evalNow(attempt).catch_(
@@ -90,6 +96,7 @@ kj::Promise<void> repeat_while_changing(HeadState& head, std::function<kj::Promi
 struct ActorPause::Hold {
   kj::Own<kj::PromiseFulfiller<void>> end;  // Its destruction ends the pause.
   std::uint32_t incarnation = 0;
+  std::uint64_t connection = 0;  // The pause also ends with the worker's connection.
   bool is_reached = false;
   std::optional<kj::TimePoint> expires;
   kj::ForkedPromise<void> reached = nullptr;
@@ -104,6 +111,7 @@ kj::Promise<void> ActorPause::pause(ActorId actor, Hold& hold) {
     hold.end = kj::mv(end);
     const ActorRecord* record = head_.core().actor(actor);
     hold.incarnation = record != nullptr ? record->incarnation : 0;
+    hold.connection = connection_of(head_, actor);
     auto request = worker.handOverRequest();
     request.initOf().setActor(actor.value);
     request.getOf().setIncarnation(hold.incarnation);
@@ -163,8 +171,10 @@ void ActorPause::put_first(const std::vector<ActorId>& group) {
 void ActorPause::require_intact() const {
   for (const auto& [actor, hold] : holds_) {
     const ActorRecord* record = head_.core().actor(actor);
-    if (record == nullptr || record->incarnation != hold->incarnation || record->phase != ActorPhase::alive)
-      fail_for_actor(head_, actor, ErrorKind::unavailable, "has restarted while its state was saved");
+    if (record == nullptr || record->incarnation != hold->incarnation || record->phase != ActorPhase::alive ||
+        connection_of(head_, actor) != hold->connection)
+      fail_for_actor(head_, actor, ErrorKind::unavailable,
+                     "has restarted or reconnected while its state was saved");
     if (hold->expires && head_.timer().now() >= *hold->expires) {
       fail_for_actor(head_, actor, ErrorKind::deadline_exceeded,
                      "runs a build that cannot pause for more than 10 s; upgrade it with take_over()");

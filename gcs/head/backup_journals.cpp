@@ -104,6 +104,8 @@ kj::Promise<std::vector<JournalField>> BackupJournals::copy_state(ActorId actor)
 }
 
 kj::Promise<std::vector<JournalField>> BackupJournals::copy_files(const ActorRecord& record) {
+  if (record.phase == ActorPhase::starting || record.phase == ActorPhase::alive)
+    return kj_exception(Error(ErrorKind::unavailable, "it has started during the backup"));
   const ControlStore& core = head_.core();
   NodeOutbox* node = head_.node(core.node_named(record.home));
   if (record.home.empty()) {

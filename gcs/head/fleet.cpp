@@ -133,7 +133,9 @@ bool Fleet::rescue(const NodeRecord& node, NodeId id) {
     std::string why = error_of(failure).message;
     if (std::exchange(rescue.problem, why) != why)
       log(Level::warning,
-          fmt::format("node {} stays until its logs and kept files are copied: {}", name, why));
+          fmt::format(
+              "node {0} stays until its logs and kept files are copied, or until `troupe kill node:{0}`: {1}",
+              name, why));
     rescue.is_running = false;
     rescue.next = head_.timer().now() + kCountObjects;
   };

@@ -14,7 +14,7 @@
 
 #include "core/protocol/fleet.capnp.h"
 #include "gcs/autoscaler/autoscaler.h"
-#include "gcs/control_store/types.h"
+#include "gcs/control_store/records.h"
 #include "gcs/providers/provider.h"
 
 namespace troupe::gcs {

@@ -48,7 +48,10 @@ BlobWorker& JournalBlobs::worker() {
   return *worker_;
 }
 
-std::string JournalBlobs::names() const { return "journals/" + head_.cluster_id(); }
+std::string JournalBlobs::names() const {
+  const std::optional<RestoreRecord>& restored = head_.options().restored;
+  return journal_blob_names(head_.cluster_id(), restored ? restored->restore_time : 0);
+}
 
 // The blobs of an unknown actor stay, because they may belong to a state that a restore has set aside.
 void JournalBlobs::begin() {

@@ -44,7 +44,10 @@ void JournalMover::start_moves() {
     ActorId actor = queue_.front();
     ++running_;
     auto failed = [this, actor](kj::Exception&& failure) {
-      moves_.at(actor).failure = error_of(failure).message;
+      const std::string why = error_of(failure).message;
+      if (std::exchange(moves_.at(actor).failure, why) != why)
+        log(Level::warning,
+            fmt::format("cannot move the journal of actor {} yet: {}", to_string(actor), why));
     };
     head_.background(
         head_.timer()

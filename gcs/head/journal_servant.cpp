@@ -91,10 +91,12 @@ void write_journal(wire::Session::JournalLoadResults::Builder to, std::vector<En
     return;
   }
   to.setLargeSnapshot(serve_state(std::as_bytes(std::span(snapshot)), entries));
-  if (blocks.empty()) return;
+  // A build of 0.5 ignores the sources. This invalid block makes it fail instead of starting without its
+  // state.
+  to.initBlocks(1)[0].setBytes(data_of("large"));
   std::vector<std::byte> all;
   for (const auto& [first, bytes] : blocks) all.append_range(std::as_bytes(std::span(bytes)));
-  to.initBlocks(1)[0].setFirst(blocks.begin()->first);
+  to.getBlocks()[0].setFirst(blocks.empty() ? to.getSnapshotAt() + 1 : blocks.begin()->first);
   to.getBlocks()[0].setLargeBytes(serve_state(std::move(all)));
 }
 

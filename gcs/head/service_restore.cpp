@@ -11,6 +11,24 @@ namespace {
 
 constexpr auto kRestorePoll = 5 * kj::MILLISECONDS;
 
+// Calls `on_read` for each piece that passes.
+class WatchedSource final : public wire::StateSource::Server {
+ public:
+  WatchedSource(wire::StateSource::Client source, std::function<void()> on_read)
+      : source_(kj::mv(source)), on_read_(std::move(on_read)) {}
+
+  kj::Promise<void> read(ReadContext context) override {
+    on_read_();
+    auto request = source_.readRequest();
+    request.setAt(context.getParams().getAt());
+    return context.tailCall(kj::mv(request));
+  }
+
+ private:
+  wire::StateSource::Client source_;
+  std::function<void()> on_read_;
+};
+
 }  // namespace
 
 ServiceRestore::ServiceRestore(HeadState& head, RestorePlan plan,
@@ -31,7 +49,7 @@ kj::Promise<void> ServiceRestore::run(Consent consent) {
   for (const SpecPtr& spec : plan_.specs) all.add(restore_actor(spec, consent));
   return kj::joinPromises(all.finish())
       .then([this] {
-        if (!failure_) return;
+        if (!failure_) return delete_surplus();
         Error why = *failure_;
         if (restored_ > 0)
           why.message +=
@@ -63,7 +81,9 @@ kj::Promise<void> ServiceRestore::restore_actor(const SpecPtr& spec, Consent con
 wire::StateSource::Client ServiceRestore::begin_loading(ActorId actor) {
   started_.insert(actor);
   progress_ = head_.timer().now();
-  return states_.at(actor);
+  return kj::heap<WatchedSource>(states_.at(actor), [weak = weak_from_this()] {
+    if (auto self = weak.lock()) self->progress_ = self->head_.timer().now();
+  });
 }
 
 kj::Promise<void> ServiceRestore::wait_to_commit(ActorId actor) {
@@ -83,8 +103,13 @@ kj::Promise<void> ServiceRestore::when_loaded() {
   bool is_stalled = !loaded_.empty() && head_.timer().now() - progress_ >= kLoadPatience;
   if (started_.size() < states_.size() || (loaded_.size() < states_.size() && !is_stalled))
     return head_.timer().afterDelay(kRestorePoll).then([this] { return when_loaded(); });
-  for (ActorId actor : plan_.surplus) head_.apply(Kill{0, actor, true});
+  if (loaded_.size() < states_.size()) return kj::READY_NOW;  // The restore may still fail.
+  delete_surplus();
   return when_surplus_is_gone();
+}
+
+void ServiceRestore::delete_surplus() {
+  for (ActorId actor : plan_.surplus) head_.apply(Kill{0, actor, true});
 }
 
 kj::Promise<void> ServiceRestore::when_surplus_is_gone() {

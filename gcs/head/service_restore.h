@@ -36,6 +36,7 @@ class ServiceRestore : public std::enable_shared_from_this<ServiceRestore> {
  private:
   kj::Promise<void> restore_actor(const SpecPtr& spec, Consent consent);
   kj::Promise<void> when_loaded();
+  void delete_surplus();
   kj::Promise<void> when_surplus_is_gone();
 
   HeadState& head_;
@@ -43,7 +44,7 @@ class ServiceRestore : public std::enable_shared_from_this<ServiceRestore> {
   std::map<ActorId, wire::StateSource::Client> states_;
   std::set<ActorId> started_, loaded_;
   std::size_t restored_ = 0;
-  kj::TimePoint progress_;  // When an actor last started or loaded.
+  kj::TimePoint progress_;  // When an actor last started, received a piece or loaded.
   std::optional<Error> failure_;
   kj::ForkedPromise<void> may_commit_ = nullptr;
 };
