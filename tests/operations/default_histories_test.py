@@ -117,7 +117,7 @@ class History:
         self.wallets, self.acknowledged, self.sent = wallets, applied, set(allowed if not bounds else applied)
 
     def export_or_restore(self):
-        if self.random.random() > 0.3:
+        if self.random.random() > 0.5:
             return
         self.send_calls()
         if self.export is None:
@@ -165,6 +165,9 @@ class Site(Cluster):
         process.wait(self.timeout)
         self.for_each(lambda history: history.collect_replies(waits=False))
 
+    def stay_calm(self):
+        pass
+
     def restart_program(self):
         self.end_program(is_killed=False)
         self.start_program()
@@ -177,7 +180,7 @@ class Site(Cluster):
         self.start_cluster()
         self.start_program()
         self.for_each(History.open)
-        for event in self.random.sample(self.events, len(self.events)):
+        for event in ['stay_calm'] * 3 + self.random.sample(self.events, len(self.events)):
             self.for_each(lambda history, event=event: (history.steps.append(event), history.send_calls()))
             getattr(self, event)()
             self.for_each(lambda history: (history.collect_replies(), history.check()))
@@ -266,7 +269,7 @@ class PermanentSite(Site):
         for _ in range(2):
             self.add_machine()
         # The program of the backup cannot return, and its actors are stopped when the head has given up on it.
-        wait_until(lambda: all(job["state"] != "running" for job in self.listed("jobs")))
+        wait_until(lambda: all(job["ended"] for job in self.listed("jobs")))
         self.start_program()
         self.for_each(lambda history: history.check(bounds[history]))
 

@@ -71,14 +71,13 @@ class Jobs(FilesCase):
         # The head resolves this to another directory than its nodes do, as if they were other machines.
         self.start_head("--autoscale", "fleet.yaml", TROUPE_KEPT_FILES="/proc/self/cwd/kept")
         job = self.run_job()
-        program = "import troupe; troupe.init(); troupe.remote(lambda: print('from a worker')).remote().get()"
-        self.call("python3", "-c", program)
+        self.call("watched", "talker", 7)
         wait_until(lambda: not any(node["alive"] for node in self.listed("nodes")))
         shutil.rmtree(self.directory / "home" / "head" / "nodes", ignore_errors=True)
         self.check_files()
         lines = self.troupe("job", "logs", job, "--all").splitlines()
         self.assertEqual(lines[:300_000], [str(number + 1) for number in range(300_000)])
-        self.assertIn("from a worker", self.troupe("logs", f"job:{job + 1}"))
+        self.assertIn("said 7", self.troupe("logs", f"job:{job + 1}"))
 
 
 class Applications(FilesCase):
