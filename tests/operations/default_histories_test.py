@@ -180,7 +180,7 @@ class Site(Cluster):
         self.start_cluster()
         self.start_program()
         self.for_each(History.open)
-        for event in ['stay_calm'] * 3 + self.random.sample(self.events, len(self.events)):
+        for event in ["stay_calm"] * 3 + self.random.sample(self.events, len(self.events)):
             self.for_each(lambda history, event=event: (history.steps.append(event), history.send_calls()))
             getattr(self, event)()
             self.for_each(lambda history: (history.collect_replies(), history.check()))

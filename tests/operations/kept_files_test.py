@@ -65,19 +65,28 @@ class Jobs(FilesCase):
         self.assertIn("troupe files list", self.troupe("files", "fetch", "absent", status=1))
 
     def test_files_and_logs_outlive_an_autoscaled_node(self):
-        (self.work / "fleet.yaml").write_text(
-            "{idle_timeout: 3s, types: {small: {provider: local, cpus: 1, max: 1}}}"
-        )
-        # The head resolves this to another directory than its nodes do, as if they were other machines.
-        self.start_head("--autoscale", "fleet.yaml", TROUPE_KEPT_FILES="/proc/self/cwd/kept")
-        job = self.run_job()
+        # The node keeps a user's files in a directory that the head does not read.
+        self.directory.chmod(0o755)
+        disk = self.directory / "disk"
+        node = {"provider": "local", "cpus": 1, "max": 1, "options": ["--users-dir", str(disk)]}
+        (self.work / "fleet.yaml").write_text(json.dumps({"idle_timeout": "3s", "types": {"small": node}}))
+        self.start_head("--autoscale", "fleet.yaml")
         self.call("watched", "talker", 7)
+        (program,) = self.listed("jobs")
+        operator = dict(self.env)
+        token = self.troupe("user", "add", "alice", "--account", 61401).splitlines()[0]
+        self.env = operator | {"TROUPE_TOKEN": token}
+        job = self.run_job()
+        self.env, user = operator, self.env
         wait_until(lambda: not any(node["alive"] for node in self.listed("nodes")))
-        shutil.rmtree(self.directory / "home" / "head" / "nodes", ignore_errors=True)
+        for directory in (disk, self.directory / "home" / "head" / "nodes"):
+            shutil.rmtree(directory, ignore_errors=True)
+        self.assertEqual(self.kept(), [])
+        self.assertIn("said 7", self.troupe("logs", f"job:{program['job']}"))
+        self.env = user
         self.check_files()
         lines = self.troupe("job", "logs", job, "--all").splitlines()
-        self.assertEqual(lines[:300_000], [str(number + 1) for number in range(300_000)])
-        self.assertIn("said 7", self.troupe("logs", f"job:{job + 1}"))
+        self.assertTrue([int(line) for line in lines if line.isdigit()] == list(range(1, 300_001)))
 
 
 class Applications(FilesCase):
