@@ -150,7 +150,7 @@ kj::Promise<void> ActorPause::reach() {
     }
     pauses.add(hold->reached.addBranch());
   }
-  auto is_late = head_.timer().afterDelay(patience_).then([] { return true; });
+  auto is_late = head_.timer().afterDelay(timeout_).then([] { return true; });
   return kj::joinPromises(pauses.finish())
       .then([] { return false; })
       .exclusiveJoin(kj::mv(is_late))
@@ -165,7 +165,7 @@ void ActorPause::put_first(const std::vector<ActorId>& group) {
   for (ActorId actor : group)
     if (!holds_.at(actor)->is_reached) ranks_[actor] = first_rank_;
   if (std::erase_if(holds_, [this](const auto& entry) { return ranks_.at(entry.first) != first_rank_; }) > 0)
-    patience_ = 2 * patience_;
+    timeout_ = 2 * timeout_;
 }
 
 void ActorPause::require_intact() const {

@@ -49,8 +49,8 @@ class ActorPause {
   HeadState& head_;
   ListActors list_;
   kj::TimePoint deadline_;
-  kj::Duration patience_ = 100 * kj::MILLISECONDS;  // It doubles, so that long methods can finish too.
-  std::map<ActorId, int> ranks_;                    // Lower ranks are paused first.
+  kj::Duration timeout_ = 100 * kj::MILLISECONDS;  // It doubles, so that long methods can finish too.
+  std::map<ActorId, int> ranks_;                   // Lower ranks are paused first.
   int first_rank_ = 0;
   std::map<ActorId, std::shared_ptr<Hold>> holds_;
 };

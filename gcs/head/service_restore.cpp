@@ -95,12 +95,12 @@ kj::Promise<void> ServiceRestore::wait_to_commit(ActorId actor) {
 // An actor starts only when its previous incarnation is gone, so all must have started. But a constructor may
 // wait for a call to another actor, and can then finish only after that actor has committed.
 kj::Promise<void> ServiceRestore::when_loaded() {
-  constexpr auto kLoadPatience = 10 * kj::SECONDS;
+  constexpr auto kLoadTimeout = 10 * kj::SECONDS;
   if (failure_) {
     return kj_exception(Error(ErrorKind::mismatch,
                               "another actor of its service could not be restored: " + failure_->message));
   }
-  bool is_stalled = !loaded_.empty() && head_.timer().now() - progress_ >= kLoadPatience;
+  bool is_stalled = !loaded_.empty() && head_.timer().now() - progress_ >= kLoadTimeout;
   if (started_.size() < states_.size() || (loaded_.size() < states_.size() && !is_stalled))
     return head_.timer().afterDelay(kRestorePoll).then([this] { return when_loaded(); });
   if (loaded_.size() < states_.size()) return kj::READY_NOW;  // The restore may still fail.

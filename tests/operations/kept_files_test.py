@@ -2,9 +2,11 @@
 
 import json
 import os
+import runpy
 import shutil
 import signal
 import unittest
+from pathlib import Path
 
 from support.cluster import ClusterCase
 from support.serving import fetch
@@ -126,6 +128,22 @@ class Applications(FilesCase):
         os.kill(gateway["pid"], signal.SIGKILL)
         wait_until(self.kept)
         self.assertEqual((self.fetch_only_directory() / "notes.txt").read_text(), "note")
+
+
+class Environments(FilesCase):
+    def test_only_old_and_unused_environments_are_evicted(self):
+        module = runpy.run_path(
+            str(Path(__file__).parents[2] / "runtime/supervisor/python/troupe_requirements.py")
+        )
+        for number in range(20):
+            (directory := self.work / f"environment-{number:02}").mkdir()
+            directory.with_suffix(".lock").touch()
+            (directory / "complete").touch()
+            os.utime(directory / "complete", (number, number))
+        self.start("cat", VIRTUAL_ENV=str(self.work / "environment-01"))
+        module["evict"](self.work)
+        left = sorted(int(mark.parent.name[-2:]) for mark in self.work.glob("*/complete"))
+        self.assertEqual(left, [1, *range(4, 20)])
 
 
 if __name__ == "__main__":
