@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <set>
 
+#include "core/cluster/child_key.h"
+
 namespace troupe::gcs {
 namespace {
 
@@ -35,17 +37,58 @@ Result<std::shared_ptr<ActorSpec>> plan_child(const ControlStore& core, ActorSpe
   bool is_taken = record != nullptr ? !record->is_deleted() || record->in_job.linked
                                     : core.gang({child.actor.value}) != nullptr ||
                                           may_spawn_later(core, child.actor, service);
-  if (is_taken || core.named(child.full_name())) {
+  if (core.named(child.full_name()) ||
+      (is_taken && record && record->spec->name == child.name && !child.name.empty())) {
+    return restore_conflict(fmt::format(
+        "cannot get its child {0} back, because an actor has that name; `troupe durable delete {0}` deletes "
+        "that actor and its state",
+        child.name));
+  }
+  if (is_taken) {
     return restore_conflict(
-        fmt::format("cannot get its child {} back, because its {} is in use; to restore a whole cluster, use "
+        fmt::format("cannot get its child {} back, because its ID is in use; to restore a whole cluster, use "
                     "`troupe restore`",
-                    child.name.empty() ? to_string(child.actor) : child.name, is_taken ? "ID" : "name"));
+                    child.name.empty() ? to_string(child.actor) : child.name));
   }
   if (Cause invalid = child.partitioning.index == 0 ? ControlStore::check_spec(child) : nullptr)
     return *invalid;
   child.seat = {};
   return std::make_shared<ActorSpec>(std::move(child));
 }
+
+// A constructor finds its children by keys that follow from its own key and ID, which a restore can change.
+// A child that a method has spawned keeps its key, because no call of an export is replayed.
+class RestoredKeys {
+ public:
+  explicit RestoredKeys(const std::vector<SpecPtr>& exported) {
+    std::map<ActorId, std::uint64_t> keys;
+    std::map<std::pair<ActorId, std::string>, std::uint64_t> counts;
+    for (const SpecPtr& one : exported) {
+      keys[one->actor] = one->durability->key;
+      if (one == exported.front()) continue;
+      const std::string description = describe(*one);
+      const std::uint64_t earlier = counts[{one->owner, description}]++;
+      earlier_spawns_[ChildOrigin{keys.at(one->owner), one->owner, description}.key_in_constructor(
+          "", earlier)] = earlier;
+    }
+  }
+
+  std::uint64_t key_of(const ActorSpec& child, const ActorSpec& restored_parent) const {
+    const std::uint64_t parent_key = restored_parent.durability->key;
+    if (child.partitioning.index > 0) return parent_key + child.partitioning.index;
+    auto found = earlier_spawns_.find(child.durability->key);
+    if (found == earlier_spawns_.end()) return child.durability->key;
+    return ChildOrigin{parent_key, restored_parent.actor, describe(child)}.key_in_constructor("",
+                                                                                              found->second);
+  }
+
+ private:
+  static std::string describe(const ActorSpec& child) {
+    return describe_child(child.class_name, child.name, std::as_bytes(std::span(child.args)));
+  }
+
+  std::map<std::uint64_t, std::uint64_t> earlier_spawns_;  // By the keys that the constructors may have used.
+};
 
 // The file may have been edited. Other code takes the IDs after a first partition for its other partitions.
 bool is_well_formed(const std::vector<SpecPtr>& exported) {
@@ -104,21 +147,26 @@ Result<RestorePlan> plan_restore(const ControlStore& core, const ActorRecord& ro
         keys.count == first.partitioning.count ? "is of another one" : fmt::format("has {}", keys.count)));
   }
   const bool has_children = exported.size() > own_count;
-  std::map<ActorId, ActorId> new_ids;
+  const RestoredKeys restored_keys(exported);
+  std::map<ActorId, SpecPtr> planned;  // By the ID in the export.
   std::set<ActorId> restored;
   for (const SpecPtr& one : exported) {
     const std::uint64_t index = one->actor.value - exported.front()->actor.value;
     const bool is_child = index >= own_count;
     ActorSpec child = *one;
-    child.owner = is_child ? new_ids.at(one->owner) : ActorId();
+    if (is_child) {
+      child.owner = planned.at(one->owner)->actor;
+      child.durability->key = restored_keys.key_of(*one, *planned.at(one->owner));
+    }
     child.user = first.user;
+    const std::uint64_t key = child.durability->key;
     auto spec = is_child
                     ? plan_child(core, std::move(child), service)
                     : std::make_shared<ActorSpec>(*core.actor({first.actor.value + index})->settled_spec());
     if (!spec) return spec.error();
-    // A constructor finds its children by keys that follow from its own.
-    if (has_children) (*spec)->durability->key = one->durability->key;
-    if (!restored.insert(new_ids[one->actor] = (*spec)->actor).second)
+    if (has_children) (*spec)->durability->key = key;
+    planned[one->actor] = *spec;
+    if (!restored.insert((*spec)->actor).second)
       return restore_conflict(fmt::format("has the ID {} of one of its children", to_string((*spec)->actor)));
     plan.specs.push_back(std::move(*spec));
   }

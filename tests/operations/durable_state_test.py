@@ -288,8 +288,9 @@ class OwnClusters(BankCase):
                 self.reply(second, "open", 0, journal, journal, 0, -1).message,
                 f"cannot keep the state.*process {first.process.pid} is using",
             )
+            self.assertIn("is using", self.call("troupe", "run", "troupe", "backup", "saved", status=1))
             first.process.kill()
-            first.process.wait()
+            os.waitid(os.P_PID, first.process.pid, os.WEXITED | os.WNOWAIT)  # It remains as a zombie.
             self.new = Client(self, 1)
             self.assertEqual(self.balance(self.open(journal, journal, self.new)), 989)
             self.stop_process(self.new.process)

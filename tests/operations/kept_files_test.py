@@ -111,6 +111,7 @@ class Applications(FilesCase):
         self.assertRegex(
             self.deploy(settings=settings, status=1), "was not updated.*notes.txt.*--leave-files"
         )
+        self.assertIn("notes.txt", self.troupe("serve", "rollback", "shop", status=1))
         self.assertEqual(fetch(address), (200, "notenote"))
         self.deploy("--leave-files", settings=settings)
         wait_until(self.kept)

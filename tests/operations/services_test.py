@@ -198,6 +198,23 @@ class Children(WalletCase):
         self.assertEqual(self.ask(parent, "transfer_and_wait", 3, 5, child), 15)
         self.assertEqual(self.received(child), {2: 10, 3: 5})
 
+    def test_the_constructors_of_a_recreated_service_find_their_restored_children(self):
+        def descendants(wallet):
+            children = [(child, "-") for child in self.values(self.old, "process", *wallet)[3:]]
+            return children + [one for child in children for one in descendants(child)]
+
+        family = descendants(self.open("parent", "default", opening=-2))
+        for number, wallet in enumerate(family):
+            self.ask(wallet, "credit", number)
+        self.call("troupe", "durable", "export", "parent", "saved")
+        self.call("troupe", "durable", "delete", "parent")
+        parent = self.open("parent", "default", opening=-2)
+        for _ in range(2):
+            self.call("troupe", "durable", "restore", "parent", "saved")
+            self.old = Client(self, 1, "wallets_1")  # A program remembers that an actor is dead.
+            self.assertEqual([self.received(one) for one in descendants(parent)], [{i: 10} for i in range(6)])
+            self.assertEqual(len(self.listing()), 7)
+
     def test_a_restore_that_one_actor_cannot_load_changes_none(self):
         parent = self.open("parent", "default", client=self.new)
         child = self.ask(parent, "open_child", to=["-"]), "-"

@@ -40,7 +40,7 @@ struct Books {
 class Wallet {
  public:
   Wallet() = default;
-  explicit Wallet(Terms terms) : opening_(terms.opening) {}
+  explicit Wallet(Terms terms);
 
   long credit(Payment payment) { return books_.received[payment.id] += payment.amount; }
   long transfer(long id, long amount, const WalletHandle& to);
@@ -65,8 +65,12 @@ class Wallet {
       for (auto [id, value] : *table) all.insert(all.end(), {id, value});
     return all;
   }
-  // The last value tells whether this object was loaded, or else created or replayed.
-  std::vector<long> process() const { return {BUILD, ::getpid(), was_loaded_ ? 1 : 0}; }
+  // The third value tells whether this object was loaded, or else created or replayed. The lenders follow.
+  std::vector<long> process() const {
+    std::vector<long> all{BUILD, ::getpid(), was_loaded_ ? 1 : 0};
+    for (const WalletHandle& lender : lenders_) all.push_back(static_cast<long>(lender.id().value));
+    return all;
+  }
 
   void save(troupe::Writer& to) const { troupe::encode(to, books_); }
   void load(troupe::Reader& from) {
@@ -86,6 +90,7 @@ class Wallet {
   }
 
   long opening_ = 0;
+  std::vector<WalletHandle> lenders_;
   Books books_;
   bool was_loaded_ = false;
 };
@@ -98,6 +103,13 @@ inline constexpr auto troupe::actor<Wallet> =
         .methods<&Wallet::credit, &Wallet::transfer, &Wallet::transfer_and_wait, &Wallet::open_child,
                  &Wallet::transfer_later, &Wallet::release, &Wallet::draw, &Wallet::repeat, &Wallet::tick,
                  &Wallet::forget, &Wallet::subscribe, &Wallet::publish, &Wallet::state, &Wallet::process>();
+
+// A debt gives it two equal children, whose handles are not saved, and each of which has a smaller debt.
+Wallet::Wallet(Terms terms) : opening_(terms.opening) {
+  auto options = troupe::ActorOptions().light().durable(troupe::Durable());
+  while (opening_ < 0 && lenders_.size() < 2)
+    lenders_.push_back(troupe::spawn<Wallet>(options, Terms{opening_ + 1}));
+}
 
 long Wallet::transfer(long id, long amount, const WalletHandle& to) {
   to.tell<&Wallet::credit>(spend(id, amount));

@@ -2,12 +2,13 @@
 
 #include <fcntl.h>
 #include <fmt/core.h>
+#include <poll.h>
 #include <sys/file.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <chrono>
-#include <csignal>
 #include <fstream>
 #include <thread>
 
@@ -16,6 +17,16 @@
 #include "core/os/files.h"
 
 namespace troupe::tools {
+namespace {
+
+// A killed process keeps its ID until its parent has waited for it.
+bool has_exited(pid_t process) {
+  UniqueFd handle(static_cast<int>(::syscall(SYS_pidfd_open, process, 0)));
+  pollfd exit{handle.get(), POLLIN, 0};
+  return !handle || ::poll(&exit, 1, 0) > 0;
+}
+
+}  // namespace
 
 Result<LocalState> claim_local_state() {
   auto parent = home();
@@ -32,7 +43,7 @@ Result<LocalState> claim_local_state() {
     pid_t program = 0;
     std::string host;
     std::ifstream(path) >> program >> host;
-    const bool is_running = !host.empty() && (host != host_id() || ::kill(program, 0) == 0);
+    const bool is_running = !host.empty() && (host != host_id() || !has_exited(program));
     if (is_running || std::chrono::steady_clock::now() >= deadline) {
       return Error(ErrorKind::already_exists,
                    fmt::format("the cluster of process {}{} is using {}", program,
