@@ -29,7 +29,8 @@ kj::Promise<void> read_state_from(std::uint64_t at, wire::StateSource::Client so
                                   std::function<kj::Promise<void>(std::string_view)> take) {
   auto request = source.readRequest();
   request.setAt(at);
-  return request.send().then([at, source, take](auto&& response) mutable -> kj::Promise<void> {
+  return request.send().then([at, source,
+                              take = std::move(take)](auto&& response) mutable -> kj::Promise<void> {
     std::string_view piece(response.getBytes().asChars().begin(), response.getBytes().size());
     std::uint64_t next = at + piece.size();
     if (next >= response.getSize()) return take(piece);

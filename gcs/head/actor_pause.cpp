@@ -89,7 +89,7 @@ kj::Promise<wire::StateSource::Client> export_actor(HeadState& head, ActorId act
                              });
 }
 
-kj::Promise<void> repeat_while_changing(HeadState& head, std::function<kj::Promise<void>()> attempt) {
+kj::Promise<void> repeat_while_changing(HeadState& head, const std::function<kj::Promise<void>()>& attempt) {
   return repeat_until(head, attempt, head.timer().now() + kChangeTimeout);
 }
 

@@ -28,7 +28,7 @@ kj::Promise<wire::JobClient::Client> wait_for_worker(HeadState& head, ActorId ac
 kj::Promise<wire::StateSource::Client> export_actor(HeadState& head, ActorId actor);
 
 // Repeats `attempt` for a while if it fails because an actor or a node has changed meanwhile.
-kj::Promise<void> repeat_while_changing(HeadState& head, std::function<kj::Promise<void>()> attempt);
+kj::Promise<void> repeat_while_changing(HeadState& head, const std::function<kj::Promise<void>()>& attempt);
 
 class ActorPause {
  public:

@@ -157,12 +157,14 @@ void JournalBlobs::release_all_but(ActorId actor, const std::vector<JournalField
   if (kept.empty()) with_blobs_.erase(actor);
   release_if(fmt::format("{}/{}", names(), actor.value),
              [kept](const std::string& name) { return !is_named(kept, name); });
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the std::function owns the allocation.
 }
 
 void JournalBlobs::release(ActorId actor, const std::vector<JournalField>& fields) {
   if (!with_blobs_.contains(actor)) return;
   release_if(fmt::format("{}/{}", names(), actor.value),
              [fields](const std::string& name) { return is_named(fields, name); });
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the std::function owns the allocation.
 }
 
 // The work runs even though its promise is dropped. A failure only leaves files behind.

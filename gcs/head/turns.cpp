@@ -174,12 +174,12 @@ bool Turns::sure() const {
 kj::Promise<void> Turns::watch_ownership() {
   return after_period(head_.timer(), head_.options().ownership_check).then([this] {
     if (!writing_) {
-      store_.write({},
-                   [this, alive = head_.weak_from_this(), sent = head_.timer().now()](Result<void> result) {
-                     if (alive.expired() || head_.closed()) return;
-                     if (result) confirmed_ = std::max(confirmed_, sent);
-                     head_.end().if_fenced(result);
-                   });
+      store_.write(
+          {}, [this, alive = head_.weak_from_this(), sent = head_.timer().now()](const Result<void>& result) {
+            if (alive.expired() || head_.closed()) return;
+            if (result) confirmed_ = std::max(confirmed_, sent);
+            head_.end().if_fenced(result);
+          });
     }
     return watch_ownership();
   });
