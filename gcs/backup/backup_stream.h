@@ -5,7 +5,6 @@
 #pragma once
 
 #include <deque>
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -31,10 +30,8 @@ class BackupStream {
  public:
   BackupStream(BackupSources sources, const BackupManifest& manifest, const std::string& token);
 
-  // Copies the store, which `amend` may then change, and pins the blobs. It must succeed before next(), and
-  // may be repeated until then. Fails with already_exists while another stream reads the same state.
-  Result<void> take_snapshot(const std::function<Result<void>(StoreCopy&)>& amend);
-  // Returns an empty string at the end.
+  // Returns an empty string at the end. The first call takes the snapshot, and fails with already_exists
+  // while another stream reads the same state.
   Result<std::string> next();
 
  private:
@@ -45,6 +42,7 @@ class BackupStream {
     std::string content = {};
   };
 
+  Result<void> take_snapshot();
   Result<void> list_state_files();
   Result<void> step();
   void add_entry();
@@ -54,6 +52,7 @@ class BackupStream {
   BackupSources sources_;
   ArchiveWriter archive_;
   std::optional<Error> failure_;
+  bool has_begun_ = false;
   bool has_ended_ = false;
   UniqueFd lock_;
   std::unique_ptr<BlobSnapshot> blobs_;

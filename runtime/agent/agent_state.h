@@ -14,7 +14,6 @@
 #include <unordered_map>
 #include <vector>
 
-#include "core/control/directory_transfer.h"
 #include "core/os/affinity.h"
 #include "runtime/agent/cpu_slots.h"
 #include "runtime/agent/event_queue.h"
@@ -59,8 +58,7 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
   void start_job(JobDescription job);
   kj::Promise<std::optional<Error>> check_program(std::uint64_t job);  // See Job::check_program().
   JournalTransfer& journal_transfer() { return journal_transfer_; }
-  // These five are in agent_users.cpp.
-  kj::Promise<std::vector<KeptDirectory>> kept_files(wire::Owner::Reader owner, bool is_leaving);
+  // These four are in agent_users.cpp.
   JournalTransfer::Location locate_journal(wire::JournalOnNode::Reader journal);  // Throws kj::Exception.
   void set_owner(JobDescription& job, wire::Owner::Reader owner) const;
   bool runs_job_with(const std::string& claim) const;
@@ -153,7 +151,6 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
   JournalKeeper journals_;
   std::map<std::string, JournalKeeper> user_journals_;  // By directory.
   JournalTransfer journal_transfer_;
-  std::shared_ptr<Background> file_thread_;  // It starts at the first request for kept files.
   CpuSlots cpus_{own_cpus()};
   EventQueue events_;
   MemoryMonitor memory_;

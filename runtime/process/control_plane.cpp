@@ -8,7 +8,6 @@
 #include "core/base/log.h"
 #include "core/control/background.h"
 #include "core/control/kj_error.h"
-#include "core/control/state_transfer.h"
 #include "core/control/waits_wire.h"
 #include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
@@ -16,6 +15,7 @@
 #include "runtime/process/own_program.h"
 #include "runtime/process/pending_messages.h"
 #include "runtime/process/preemption_warning.h"
+#include "runtime/process/state_transfer.h"
 #include "runtime/process/wire_types.h"
 #include "runtime/process/worker_servant.h"
 #include "runtime/waits/wait_inspector.h"
@@ -79,10 +79,7 @@ class ControlPlane::Client final : public wire::JobClient::Server {
   }
   kj::Promise<void> handOver(HandOverContext context) override {
     auto of = context.getParams().getOf();
-    if (!context.getParams().hasPause()) return host().hand_over({of.getActor()}, of.getIncarnation());
-    context.getResults().setKeepsPause(true);
-    return host().pause({of.getActor()}, of.getIncarnation(),
-                        context.getParams().getPause().endedRequest().send().ignoreResult());
+    return host().hand_over({of.getActor()}, of.getIncarnation());
   }
   kj::Promise<void> exportState(ExportStateContext context) override {
     auto of = context.getParams().getOf();

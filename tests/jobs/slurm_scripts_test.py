@@ -292,11 +292,7 @@ class Outage(JobsCase):
         cluster.wait_for_lines("printed", 2)
         cluster.start_head()
         cluster.wait_for_state(number, "succeeded")
-        self.assertEqual(
-            (cluster.lines("count"), cluster.lines("second")),
-            (["1000000"], ["done", "done"]),
-            cluster.run("job", "logs", number).stdout,
-        )
+        self.assertEqual((cluster.lines("count"), cluster.lines("second")), (["1000000"], ["done", "done"]))
 
     def start_step_and_restart_its_agent(self, directives, restarts):
         cluster = self.new_cluster()

@@ -37,9 +37,7 @@ class Connection {
     }
     install_interpreter(std::move(python));
     if (!options.local_cluster.empty()) {
-      std::vector<std::string> arguments = options.local_cluster;
-      arguments.emplace_back(OwnCluster::kWithoutDurableState);
-      auto launched = OwnCluster::launch(arguments);
+      auto launched = OwnCluster::launch(options.local_cluster);
       if (!launched) throw_failure(launched.error());
       cluster_ = std::move(*launched);
       cluster_->make_current();

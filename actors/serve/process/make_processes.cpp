@@ -105,8 +105,7 @@ WorkerPool::Make make_processes(const ModelVersion& version, Blobs& blobs, const
     std::string earlier;
     for (auto attempt = attempts.begin();; ++attempt) {
       try {
-        return std::make_unique<ModelProcess>(*attempt, unwanted,
-                                              [directory] { return directory->written_files(); });
+        return std::make_unique<ModelProcess>(*attempt, unwanted);
       } catch (const ActorDied& failure) {
         if (attempt + 1 == attempts.end())
           throw_failure(Error(ErrorKind::actor_died, earlier + failure.error().message));
