@@ -183,6 +183,8 @@ foreach(build 1 2)
 endforeach()
 troupe_script_tests(Operations operations LABELS operations TESTS ServiceHistories Services
                     NEEDS bank bank_new wallets_1 wallets_2)
+troupe_script_tests(Operations operations LABELS operations TESTS DefaultHistories NEEDS wallets_1)
+troupe_script_tests(Operations operations LABELS operations TESTS KeptFiles NEEDS watched)
 troupe_script_tests(Operations operations LABELS operations TESTS Backup NEEDS bank_1)
 troupe_test_needs(Operations.Heads hello watched)
 troupe_test_needs(Operations.Nodes fake_nvml hello watched)

@@ -87,6 +87,8 @@ Runtime::Runtime(int argc, char** argv, const std::span<const ClassTable* const>
   register_own_skippers();
   preload_nvrtc_builtins();
   ProcessOptions process = process_options(options);
+  process.has_durable_classes =
+      std::ranges::any_of(classes, [](const ClassTable* table) { return table->save != nullptr; });
   if (auto worker = enter_worker_role()) Process::run_worker(*worker, process);
   std::vector<std::string> arguments(argv + std::min(argc, 1), argv + argc);
   auto started = Process::start_driver(options.head(), argc > 0 ? argv[0] : "driver", arguments, process);
@@ -151,11 +153,6 @@ Durability checked(const ClassTable& table, Durability plan) {
         Error(ErrorKind::invalid_argument, fmt::format("JournalLocation::shared requires the absolute path "
                                                        "of a directory that all nodes share, got \"{}\"",
                                                        plan.path)));
-  }
-  if (plan.place == Durability::Place::store) {
-    plan.journal_limit = std::min(plan.journal_limit, kStoredJournalLimit);
-    plan.snapshot_bytes = std::min(plan.snapshot_bytes, kStoredSnapshotBytes);
-    if (plan.snapshot_bytes == 0) plan.snapshot_bytes = kStoredSnapshotBytes;
   }
   std::array<std::uint8_t, sizeof plan.key> key;
   if (auto got = random_bytes(key); !got) throw_failure(got.error());

@@ -39,7 +39,8 @@ concept Savable = requires(const T& saved, T& loaded, Writer& to, Reader& from) 
 // Where the journal lies.
 class JournalLocation {
  public:
-  // Files of the node agent: survives the worker; the actor is made again on the same node. The default.
+  // Files of the node agent: survives the worker; the actor is made again on the same node. It is faster
+  // than the store, but the state is lost with the node's disk.
   static JournalLocation node() { return JournalLocation(Durability::Place::node); }
   // A folder that all nodes see, such as one on NFS: survives the loss of a node.
   static JournalLocation shared(std::string folder) {
@@ -47,7 +48,7 @@ class JournalLocation {
     place.path_ = std::move(folder);
     return place;
   }
-  // The head's Redis: survives the loss of a node; slower.
+  // The head's Redis: survives the loss of a node. The default for a new actor.
   static JournalLocation store() { return JournalLocation(Durability::Place::store); }
 
  private:
@@ -62,6 +63,7 @@ class Durable {
   Durable& journal(JournalLocation place) {
     plan_.place = place.place_;
     plan_.path = std::move(place.path_);
+    plan_.is_place_default = false;
     return *this;
   }
   // A snapshot after so many journalled calls. Default: not by count.
@@ -71,7 +73,8 @@ class Durable {
   Durable& snapshot_every(std::chrono::milliseconds time) {
     return plan_.snapshot_ms = static_cast<std::uint64_t>(time.count() > 0 ? time.count() : 0), *this;
   }
-  // A snapshot when the journal has grown to so many bytes; 0: not by size. Default: 64 MiB.
+  // A snapshot when the journal has grown to so many bytes; 0: not by size. Default: 64 MiB. A journal in
+  // the store also gets one when it exceeds both 4 MiB and the last snapshot.
   Durable& snapshot_above(std::uint64_t bytes) { return plan_.snapshot_bytes = bytes, *this; }
   // Calls fail with Overloaded when the journal is longer, because no snapshot could be written. Default: 1
   // GiB.
@@ -89,7 +92,7 @@ class Durable {
   const KeyPartitioning& partitioning() const { return partitioning_; }
 
  private:
-  Durability plan_;
+  Durability plan_{.place = Durability::Place::store, .is_place_default = true};
   KeyPartitioning partitioning_;
 };
 

@@ -243,4 +243,13 @@ Result<std::uint64_t> BlobDirectory::collect(const std::vector<std::string>& at_
   return sum;
 }
 
+void BlobDirectory::collect_hourly() const {
+  const std::string stamp = path_ + "/collected";
+  std::error_code missing;
+  auto last = fs::last_write_time(stamp, missing);
+  if (!missing && fs::file_time_type::clock::now() - last < std::chrono::hours(1)) return;
+  (void)replace_file(stamp, "", {.syncs = false});
+  (void)collect({});
+}
+
 }  // namespace troupe

@@ -52,6 +52,7 @@ class BlobDirectory : public BlobStore {
   Result<std::string> find(const std::string& name) const override;
   Result<std::vector<std::pair<std::string, std::string>>> list(const std::string& directory) const override;
   Result<std::uint64_t> collect(const std::vector<std::string>& at_once) const override;
+  void collect_hourly() const;  // A collection scans every file, so this skips it if the last one is recent.
 
  private:
   explicit BlobDirectory(std::string path) : path_(std::move(path)) {}

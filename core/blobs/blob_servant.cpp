@@ -1,8 +1,5 @@
 #include "core/blobs/blob_servant.h"
 
-#include <ctime>
-#include <map>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
@@ -18,19 +15,6 @@ std::vector<std::string> strings(capnp::List<capnp::Text>::Reader from) {
   std::vector<std::string> out;
   for (auto one : from) out.emplace_back(one.begin(), one.size());
   return out;
-}
-
-// Garbage collection scans every file, so it does not run after each change of a name.
-void collect_now_and_then(const BlobDirectory& directory, const std::string& user) {
-  constexpr std::time_t kEvery = 3600;
-  static std::mutex mutex;
-  static std::map<std::string, std::time_t> last;
-  std::time_t period = std::time(nullptr) / kEvery;
-  {
-    std::lock_guard lock(mutex);
-    if (std::exchange(last[user], period) == period) return;
-  }
-  (void)directory.collect({});
 }
 
 }  // namespace
@@ -118,12 +102,12 @@ kj::Promise<void> BlobServant::keep(KeepContext context) {
 kj::Promise<void> BlobServant::drop(DropContext context) {
   std::string name = context.getParams().getName();
   return store_
-      ->run<bool>([name, user = store_->user()](BlobDirectory& directory) -> Result<bool> {
+      ->run<bool>([name](BlobDirectory& directory) -> Result<bool> {
         auto all = directory.list("shared/" + name);
         if (!all) return all.error();
         for (const auto& [one, blob] : *all) (void)directory.unbind(one);
         (void)directory.unbind("shared/" + name);
-        collect_now_and_then(directory, user);
+        directory.collect_hourly();
         return true;
       })
       .ignoreResult();

@@ -53,6 +53,7 @@ Result<void> send(const BlobDirectory& from, const std::string& blob, Store& sto
 }  // namespace
 
 Result<void> ClusterBlobs::fetch(const std::string& blob) const {
+  here_.collect_hourly();
   return with_head(head_, [&](wire::Door::Client& head, ControlLoop& loop) {
     return fetch_blob(loop, head, blob, here_);
   });
@@ -73,6 +74,7 @@ Result<void> ClusterBlobs::share(const std::string& name, const std::vector<std:
     auto missing = ask.send().wait(loop.scope());
     for (auto blob : missing.getBlobs())
       if (auto sent = send(here_, blob, store, loop); !sent) return sent;
+    here_.collect_hourly();
     return {};
   });
 }

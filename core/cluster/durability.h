@@ -13,7 +13,7 @@ struct Durability {
   enum class Place : std::uint8_t {
     node = 0,    // files in the folder of the node agent: survives the worker, not the node
     shared = 1,  // files in a folder that all nodes see
-    store = 2,   // the head's Redis
+    store = 2,   // the head's Redis, with blobs for large values
   };
 
   Place place = Place::node;
@@ -23,6 +23,14 @@ struct Durability {
   std::uint64_t snapshot_ms = 0;     // 0: not by time
   std::uint64_t snapshot_bytes = 64 << 20;
   std::uint64_t journal_limit = 1 << 30;
+  bool is_place_default = false;  // The program has not chosen it, so an existing journal stays where it is.
+
+  // Takes the identity and the location of an existing journal.
+  void continue_in(const Durability& kept) {
+    place = kept.place;
+    path = kept.path;
+    key = kept.key;
+  }
 
   bool operator==(const Durability&) const = default;
 };
@@ -41,11 +49,5 @@ struct KeyPartitioning {
   bool operator==(const KeyPartitioning&) const = default;
 };
 inline constexpr int kMaxKeyPartitions = 1024;
-
-// Bounds of journals in the store, which travel in messages.
-inline constexpr std::uint64_t kMostStoredImage = 24u << 20;  // a snapshot
-inline constexpr std::uint64_t kMostStoredBlock = 8u << 20;   // the calls of one write
-inline constexpr std::uint64_t kStoredJournalLimit = 16u << 20;
-inline constexpr std::uint64_t kStoredSnapshotBytes = 4u << 20;
 
 }  // namespace troupe

@@ -36,6 +36,7 @@ void write_durability(wire::Durability::Builder to, const Durability& from) {
   to.setSnapshotMs(from.snapshot_ms);
   to.setSnapshotBytes(from.snapshot_bytes);
   to.setJournalLimit(from.journal_limit);
+  to.setIsPlaceDefault(from.is_place_default);
 }
 
 void write_partitioning(wire::KeyPartitioning::Builder to, const KeyPartitioning& from) {
@@ -75,6 +76,7 @@ Durability read_durability(wire::Durability::Reader from) {
   out.snapshot_ms = from.getSnapshotMs();
   out.snapshot_bytes = from.getSnapshotBytes();
   out.journal_limit = from.getJournalLimit();
+  out.is_place_default = from.getIsPlaceDefault();
   return out;
 }
 

@@ -38,12 +38,13 @@ Result<std::string> keep_files(const std::string& directory, const std::set<std:
     fs::create_directories(to.parent_path(), error);
     // A file cannot be renamed to another file system, or out of a read-only directory.
     if (!error) fs::rename(from, to, error);
-    if (error) fs::copy(from, to, fs::copy_options::copy_symlinks, error);
+    if (error) fs::copy(from, to, fs::copy_options::copy_symlinks | fs::copy_options::recursive, error);
     if (error) return system_error(error.value(), fmt::format("cannot move {} to {}", from.native(), kept));
   }
   std::string more = files.size() > kMaxNamed ? fmt::format(" and {} more", files.size() - kMaxNamed) : "";
-  return fmt::format("the files that it has written are kept in {}: {}{}", kept,
-                     fmt::join(files | std::views::take(kMaxNamed), ", "), more);
+  return fmt::format(
+      "the files that it has written are kept in {}: {}{}; `troupe files fetch {}` copies them", kept,
+      fmt::join(files | std::views::take(kMaxNamed), ", "), more, fs::path(kept).filename().native());
 }
 
 }  // namespace troupe

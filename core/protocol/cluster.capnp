@@ -98,6 +98,7 @@ struct Durability {
   snapshotMs @4 :UInt64;
   snapshotBytes @5 :UInt64;
   journalLimit @6 :UInt64;
+  isPlaceDefault @7 :Bool;
 }
 
 struct KeyPartitioning {
@@ -197,16 +198,33 @@ struct Recovery {
 }
 
 interface StateSource {
-  # An exported state (runtime/durable/state_file.h).
+  # An exported state (runtime/durable/state_file.h), or a part of a journal.
   read @0 (at :UInt64) -> (bytes :Data, size :UInt64);  # Returns the next piece, and the size of all.
 }
 
 struct Incarnation { actor @0 :UInt64; incarnation @1 :UInt32; }
 
+struct ExportedActor { spec @0 :ActorSpec; state @1 :StateSource; }  # The exports of release 0.5 have no spec.
+
+interface Pause {
+  ended @0 () -> ();  # Returns or fails when the actor may serve again.
+}
+
+struct FilePiece {
+  enum Kind { file @0; executable @1; link @2; }
+  path @0 :Text; kind @1 :Kind;
+  bytes @2 :Data;           # The next bytes of a file, or the target of a link.
+}
+interface DirectorySource {
+  read @0 () -> (pieces :List(FilePiece));  # Returns nothing at the end.
+}
+struct KeptDirectory { name @0 :Text; node @1 :Text; path @2 :Text; source @3 :DirectorySource; }
+
 struct JournalOnNode {
   of @0 :Incarnation;       # The last incarnation, which has ended.
   key @1 :UInt64;           # As in Durability.
   owner @2 :Owner;          # It is null for the cluster token.
+  sharedDirectory @3 :Text; # It is empty for a journal in the node's own directory.
 }
 struct JournalContents { snapshotAt @0 :UInt64; snapshot @1 :StateSource; blocks @2 :StateSource; }
 
@@ -278,6 +296,8 @@ interface Agent {
   readJournal @8 (journal :JournalOnNode) -> (contents :JournalContents);
   storeJournal @9 (journal :JournalOnNode, contents :JournalContents) -> ();
   dropJournal @10 (journal :JournalOnNode) -> ();
+  keptFiles @11 (owner :Owner, isLeaving :Bool) -> (directories :List(KeptDirectory));
+  # With isLeaving, the node first keeps the files that running programs have written to its copies of their uploads.
 }
 
 interface Session {
@@ -290,10 +310,12 @@ interface Session {
   find @2 (name :Text) -> (state :Common.ActorState);
   kill @3 (actor :UInt64, noRestart :Bool) -> (over :UInt32);  # incarnations up to this one
   nodes @4 () -> (nodes :List(NodeView));
-  journalLoad @5 (actor :UInt64, incarnation :UInt32) -> (snapshotAt :UInt64, snapshot :Data, blocks :List(JournalBlock));
-  # The journal of a durable actor in the store. Only the process of the current incarnation is answered.
+  journalLoad @5 (actor :UInt64, incarnation :UInt32) -> (snapshotAt :UInt64, snapshot :Data, blocks :List(JournalBlock),
+                                                          largeSnapshot :StateSource);
+  # The journal of a durable actor in the store. Only the process of the current incarnation is answered. A source
+  # replaces bytes that are too many for one message.
   journalAppend @6 (actor :UInt64, incarnation :UInt32, block :JournalBlock) -> ();
-  journalSnapshot @7 (actor :UInt64, incarnation :UInt32, at :UInt64, image :Data) -> ();
+  journalSnapshot @7 (actor :UInt64, incarnation :UInt32, at :UInt64, image :Data, largeImage :StateSource) -> ();
   # Takes the place of the snapshot and all blocks there are: none may be on its way, or hold a call after `at`.
   groupJoin @8 (join :GroupJoin) -> (formed :GroupFormed);  # cancellable
   # Answers when the next generation has formed, or says who is missing. May be repeated.
@@ -340,6 +362,8 @@ interface Session {
   pendingMessages @26 () -> (pending :PendingMessages, loss :Text);  # cancellable
   # For a driver that is about to exit: the messages from its workers to actors whose state outlives the job.
   endsWithJob @27 (actor :UInt64) -> (ends :Bool);  # Whether no state of the actor outlives the asking driver's job.
+  mayRestore @28 (of :Incarnation) -> ();  # cancellable
+  # The incarnation has loaded the exported state. Returns when it may replace its journal, together with its service.
 }
 
 struct GroupRank { actor @0 :UInt64; incarnation @1 :UInt32; process @2 :UInt64; node @3 :UInt64; }
@@ -351,7 +375,7 @@ struct GroupJoin {
   after @3 :UInt64; reform @4 :Bool; keepOrder @5 :Bool; patienceMs @6 :UInt32;
 }
 
-struct JournalBlock { first @0 :UInt64; bytes @1 :Data; }
+struct JournalBlock { first @0 :UInt64; bytes @1 :Data; largeBytes @2 :StateSource; }
 
 interface JobClient {
   # Calls from the head to a driver or worker; unsolicited news, batched.
@@ -367,8 +391,9 @@ interface JobClient {
   # Returns the stack of each thread that runs the program's code.
   flightRecord @7 (group :UInt64, actor :UInt64) -> (record :Data);
   # Returns the encoded RankReport of a member of a stalled group (runtime/group/flight_recorder.h).
-  handOver @8 (of :Incarnation, obsolete1 :Bool) -> ();
-  # The durable actor stops serving and takes a snapshot. It serves again if that fails, or if it is not ended soon.
+  handOver @8 (of :Incarnation, obsolete1 :Bool, pause :Pause) -> (keepsPause :Bool);
+  # The durable actor stops serving and takes a snapshot. It serves again if that fails, or after 10 s.
+  # With a pause that it keeps, it takes no snapshot, and serves again when the pause has ended.
   exportState @9 (of :Incarnation) -> (source :StateSource);
   waits @10 () -> (report :Waits.WaitReport);
   deadlock @11 (text :Text, fails :Bool, request :UInt64) -> ();
@@ -476,13 +501,16 @@ interface Admin {
   queues @9 () -> (queues :List(QueueView), gangs :List(GangView), defaultQueue :Text);  # The last is the caller's.
   setQueues @10 (queues :List(Queue), halfLifeMs :Int64) -> ();  # all of them; kept in the store
   # The target of the following is the ID or name of a durable actor, which may be stopped.
-  exportState @11 (target :Text) -> (source :StateSource);  # cancellable
-  restoreState @12 (target :Text, source :StateSource, consent :Consent) -> (note :Text);  # cancellable
+  obsolete11 @11 () -> ();
+  obsolete12 @12 () -> ();
+  exportService @17 (target :Text) -> (actors :List(ExportedActor), cluster :Text);  # cancellable
+  # Returns the target and all of its followers as of one moment, each after its owner.
+  restoreService @18 (target :Text, actors :List(ExportedActor), cluster :Text, consent :Consent) -> (note :Text);  # cancellable
   resume @13 (target :Text) -> ();       # A stopped actor runs again, detached.
   deleteState @14 (target :Text) -> ();  # It also terminates the actor.
-  vacate @15 (node :Text) -> (left :UInt64, held :UInt64, journals :UInt64, journalProblem :Text, isStuck :Bool);
+  vacate @15 (node :Text) -> (left :UInt64, held :UInt64, journals :UInt64, journalProblem :Text);
   # Moves a draining node's objects, as OtherStore.vacate does, and counts the journals that have yet to leave it.
-  # With isStuck, none of them can move until the problem is solved.
   settleMessages @16 (target :Text, discards :Bool) -> ();  # cancellable
   # A durable actor sends the messages that it keeps again, or discards them.
+  keptFiles @19 () -> (directories :List(KeptDirectory), problems :List(Text));  # The caller's, on the head and on all nodes.
 }

@@ -37,7 +37,7 @@ struct ArchiveRecord {
 struct BackupManifest {
   std::int64_t time = 0;  // Unix milliseconds.
   std::string release;
-  std::string cluster_key;             // As in HeadServer::Options.
+  std::string cluster_key;             // The cluster's ID.
   std::vector<std::string> omissions;  // Describes what the backup does not contain.
 };
 

@@ -35,7 +35,6 @@ Result<std::string> BackupStream::next() {
 }
 
 Result<void> BackupStream::step() {
-  if (!std::exchange(has_begun_, true)) return take_snapshot();
   if (!tables_.empty()) {
     add_entry();
     return {};
@@ -46,7 +45,8 @@ Result<void> BackupStream::step() {
   return {};
 }
 
-Result<void> BackupStream::take_snapshot() {
+Result<void> BackupStream::take_snapshot(const std::function<Result<void>(StoreCopy&)>& amend) {
+  files_.clear();
   std::string lock_path = sources_.state_directory + "/" + kBackupLockFile;
   lock_.reset(::open(lock_path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   if (!lock_) return system_error(errno, "cannot open " + lock_path);
@@ -60,6 +60,7 @@ Result<void> BackupStream::take_snapshot() {
     return {};
   });
   if (!taken) return taken;
+  if (auto amended = amend(tables_); !amended) return amended;
   if (auto listed = list_state_files(); !listed) return listed;
   // A name is restored after its blobs.
   for (const std::string& name : blobs_->blobs())

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -30,8 +31,10 @@ class BackupStream {
  public:
   BackupStream(BackupSources sources, const BackupManifest& manifest, const std::string& token);
 
-  // Returns an empty string at the end. The first call takes the snapshot, and fails with already_exists
-  // while another stream reads the same state.
+  // Copies the store, which `amend` may then change, and pins the blobs. It must succeed before next(), and
+  // may be repeated until then. Fails with already_exists while another stream reads the same state.
+  Result<void> take_snapshot(const std::function<Result<void>(StoreCopy&)>& amend);
+  // Returns an empty string at the end.
   Result<std::string> next();
 
  private:
@@ -42,7 +45,6 @@ class BackupStream {
     std::string content = {};
   };
 
-  Result<void> take_snapshot();
   Result<void> list_state_files();
   Result<void> step();
   void add_entry();
@@ -52,7 +54,6 @@ class BackupStream {
   BackupSources sources_;
   ArchiveWriter archive_;
   std::optional<Error> failure_;
-  bool has_begun_ = false;
   bool has_ended_ = false;
   UniqueFd lock_;
   std::unique_ptr<BlobSnapshot> blobs_;

@@ -53,4 +53,8 @@ Result<void> write_restore_record(const std::string& state, const RestoreRecord&
                   record.backup_time, record.restore_time, record.cluster_key));
 }
 
+std::string journal_blob_names(const std::string& cluster, std::int64_t restore_time) {
+  return fmt::format("journals/{}-{}", cluster, restore_time);
+}
+
 }  // namespace troupe::gcs

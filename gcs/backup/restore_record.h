@@ -24,13 +24,17 @@ struct RestoreRecord {
 
   Stage stage = Stage::incomplete;
   std::int64_t backup_time = 0, restore_time = 0;  // Unix milliseconds.
-  std::string cluster_key;                         // It replaces the one that follows from the state's path.
+  std::string cluster_key;                         // The cluster's ID, for a store that has none.
 
   std::string backup_name() const;  // "a backup of 2025-01-31 02:00:00"
   // Returns what the head does not know.
   static std::string warning();
   bool is_recent(std::int64_t now) const;
 };
+
+// Returns the directory of the names of a cluster's journal blobs. Each restored state has its own, because
+// it may share the blob store with the state that it was copied from. Without a restore, the time is 0.
+std::string journal_blob_names(const std::string& cluster, std::int64_t restore_time);
 
 // Returns nothing if the state was not restored. Fails with mismatch if the file has an unknown format.
 Result<std::optional<RestoreRecord>> read_restore_record(const std::string& state);

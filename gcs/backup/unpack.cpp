@@ -95,7 +95,7 @@ Result<void> set_aside(const std::vector<std::filesystem::path>& paths, const st
 // Writes the files, and collects the records of the store.
 class Unpacker {
  public:
-  explicit Unpacker(const RestoreTarget& target) : target_(target) {}
+  Unpacker(const RestoreTarget& target, const RestoreRecord& record) : target_(target), record_(record) {}
 
   StoreCopy& store() { return store_; }
 
@@ -110,7 +110,7 @@ class Unpacker {
       case ArchiveRecordKind::state_file:
         return begin_file(target_.state_directory + "/" + record.name);
       case ArchiveRecordKind::blob_file:
-        return begin_file(target_.blob_directory + "/" + record.name);
+        return begin_file(target_.blob_directory + "/" + restored_blob_path(record.name));
       case ArchiveRecordKind::content:
         return file_->append(record.data);
       default:
@@ -128,6 +128,13 @@ class Unpacker {
   }
 
  private:
+  std::string restored_blob_path(const std::string& path) const {
+    const std::string names = "names/" + journal_blob_names(record_.cluster_key, record_.restore_time);
+    const std::size_t end = path.find('/', names.rfind('-'));
+    bool is_of_journal = path.starts_with(names.substr(0, names.rfind('-') + 1)) && end != std::string::npos;
+    return is_of_journal ? names + path.substr(end) : path;
+  }
+
   Result<void> begin_file(std::string path) {
     if (auto ended = end_file(); !ended) return ended;
     path_ = std::move(path);
@@ -145,6 +152,7 @@ class Unpacker {
   }
 
   const RestoreTarget& target_;
+  const RestoreRecord& record_;
   StoreCopy store_;
   std::vector<Entry>* table_ = nullptr;
   std::unique_ptr<FileReplacement> file_;
@@ -159,12 +167,12 @@ Result<void> fill_store(const RestoreTarget& target, const StoreCopy& store) {
 }
 
 Result<void> unpack_records(int file, const std::string& path, const RestoreTarget& target,
-                            std::int64_t age) {
+                            const RestoreRecord& restore) {
   if (auto blobs = BlobDirectory::open(target.blob_directory); !blobs) return blobs.error();
-  Unpacker unpacker(target);
+  Unpacker unpacker(target, restore);
   auto read = read_archive(file, path, [&](ArchiveRecord& record) { return unpacker.add(record); });
   if (!read) return read.error();
-  skip_ids(unpacker.store(), age);
+  skip_ids(unpacker.store(), restore.restore_time - restore.backup_time);
   if (auto filled = fill_store(target, unpacker.store()); !filled) return filled;
   return unpacker.finish();
 }
@@ -195,8 +203,7 @@ Result<RestoreOutcome> unpack_backup(const std::string& path, const RestoreTarge
     if (auto moved = set_aside(*old_state, target.token_file, outcome.replaced_directory); !moved)
       return moved.error();
   }
-  if (auto done = unpack_records(file.get(), path, target, now - record.backup_time); !done)
-    return done.error();
+  if (auto done = unpack_records(file.get(), path, target, record); !done) return done.error();
   if (auto written = replace_file(target.token_file, token->text() + "\n"); !written) return written.error();
   record.stage = RestoreRecord::Stage::complete;
   if (auto written = write_restore_record(target.state_directory, record); !written) return written.error();

@@ -343,7 +343,7 @@ void ControlStore::bury_if_gone(ActorRecord& record, Actions& out) {
   JobId job = record.job;
   // The state belongs to the build that has served last.
   record.job = record.upgrade ? record.upgrade->from : record.next_job();
-  record.spec = SpecPtr(record.settled_spec());
+  replace_spec(record, record.settled_spec());
   record.next_spec = nullptr;
   if (record.is_stopped)
     ++jobs_.at(record.job).heirs;

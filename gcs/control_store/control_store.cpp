@@ -168,15 +168,18 @@ void ControlStore::reply(RequestId request, Answer answer, Turn after, Actions& 
   if (request != 0) out.push_back({after, Reply{request, std::move(answer)}});
 }
 
+void ControlStore::erase_dead_actor(ActorId id, Actions& out) {
+  unindex_follower(*actors_.at(id).spec);
+  actors_.erase(id);
+  --counts_[static_cast<int>(ActorPhase::dead)];
+  persist(Table::actors, id.value, out);
+}
+
 void ControlStore::trim(Actions& out) {
   for (DropUpload& upload : std::exchange(unused_uploads_, {})) carry_out(upload, out);
   while (dead_actors_.size() > options_.dead_actors) {
-    ActorId id = dead_actors_.front();
+    erase_dead_actor(dead_actors_.front(), out);
     dead_actors_.pop_front();
-    unindex_follower(*actors_.at(id).spec);
-    actors_.erase(id);
-    --counts_[static_cast<int>(ActorPhase::dead)];
-    persist(Table::actors, id.value, out);
   }
   while (dead_jobs_.size() > options_.dead_jobs) {
     JobId id = dead_jobs_.front();

@@ -137,8 +137,10 @@ class ControlStore {
   bool wants(const PlaceActor& place) const;  // whether the command is still to be given
   bool wants(const HandOver& hand_over) const;
   bool wants(const MoveJournal& move) const;
-  // Returns the nodes that may get the actor's journal, the best first, or why there is none.
-  Result<std::vector<NodeId>> journal_destinations(const ActorRecord& record) const;
+  bool wants(const JournalMoved& move) const;
+  static Cause check_spec(const ActorSpec& spec);
+  // Returns the nodes that may get the actor's journal, the best first.
+  std::vector<NodeId> journal_destinations(const ActorRecord& record) const;
   std::vector<const ActorRecord*> journals_on(const std::string& node) const;
   const ActorRecord& leader_of(const ActorRecord& record) const;
   std::vector<ActorId> followers_of(ActorId owner) const;           // It includes the stopped ones.
@@ -307,7 +309,6 @@ class ControlStore {
   // Actors.
   SpawnResult spawn_one(ProcessId session, const ProcessRecord& from, SpecPtr spec, Turn& after,
                         Actions& out);
-  static Cause check_spec(const ActorSpec& spec);
   ActorRecord& add_actor(SpecPtr spec, JobId job, Actions& out);
   bool advance(ActorRecord& record, Trigger trigger, Actions& out);
   // `counts`: as a failure, among those that max_restarts allows, and with a back-off.
@@ -366,6 +367,9 @@ class ControlStore {
   // followers.cpp
   static SpecPtr partition_spec(const ActorSpec& first, std::uint16_t index);
   const ActorRecord* spawned_before(const ActorSpec& spec) const;
+  ActorRecord& recreate_follower(const SpecPtr& spec, Actions& out);  // restore_plan.cpp
+  void erase_dead_actor(ActorId id, Actions& out);
+  void replace_spec(ActorRecord& record, SpecPtr spec);
   void index_follower(const ActorSpec& spec);
   void unindex_follower(const ActorSpec& spec);
   bool has_exiting_process(const ActorRecord& record) const;  // It covers the followers too.

@@ -107,6 +107,7 @@ struct RestoreState {
   RequestId request = 0;
   ActorId actor;
   Consent consent = {};
+  SpecPtr spec = {};  // From plan_restore(). If it is null, the actor keeps its own.
 };
 struct HandedOver {
   ActorId actor;
@@ -119,7 +120,7 @@ struct JournalMoved {
   RequestId request = 0;
   ActorId actor;
   std::uint32_t incarnation = 0;
-  std::string from, to;
+  std::string from, to;  // Nodes. An empty `to` is the store.
 };
 // Runs a stopped durable actor again, detached.
 struct ResumeActor {

@@ -35,6 +35,12 @@ void ControlStore::unindex_follower(const ActorSpec& spec) {
   if (spec.follows_owner) followers_.erase({spec.owner, spec.durability->key, spec.actor});
 }
 
+void ControlStore::replace_spec(ActorRecord& record, SpecPtr spec) {
+  unindex_follower(*record.spec);
+  record.spec = std::move(spec);
+  index_follower(*record.spec);
+}
+
 std::vector<ActorId> ControlStore::followers_of(ActorId owner) const {
   std::vector<ActorId> all;
   for (auto at = followers_.lower_bound({owner, 0, {}}); at != followers_.end(); ++at) {
@@ -71,8 +77,10 @@ SpecPtr ControlStore::spec_to_follow(const ActorRecord& follower) const {
   const ActorSpec& own = *follower.settled_spec();
   const ActorRecord* first = actor(own.owner);
   if (own.partitioning.index == 0 || first == nullptr) return nullptr;
-  SpecPtr wanted = partition_spec(*first->settled_spec(), own.partitioning.index);
-  return *wanted != own ? wanted : nullptr;
+  auto wanted = std::make_shared<ActorSpec>(*partition_spec(*first->settled_spec(), own.partitioning.index));
+  // A drain may have moved the journals of only some partitions to the store.
+  if (wanted->durability->is_place_default) wanted->durability->continue_in(*own.durability);
+  return *wanted != own ? SpecPtr(wanted) : nullptr;
 }
 
 void ControlStore::upgrade_followers(const ActorRecord& owner, Consent consent, Time timeout, Actions& out) {

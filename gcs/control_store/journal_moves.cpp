@@ -1,5 +1,6 @@
-// Moves the journals of durable actors off a node that an operator empties. The head copies a journal while
-// its actor has no process, and the actor's home changes only if no incarnation has started meanwhile.
+// Moves the journals of durable actors off a node that an operator or the autoscaler empties. The head copies
+// a journal while its actor has no process, and the actor's home changes only if no incarnation has started
+// meanwhile.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -21,7 +22,8 @@ bool has_state_at_home(const ActorRecord& record) {
 bool ControlStore::must_leave_home(const ActorRecord& record) const {
   if (record.home.empty() || record.node || record.is_deleted() || ending_) return false;
   const NodeRecord* home = node(node_named(record.home));
-  return home != nullptr && home->drain && home->drain->empty_by != 0;
+  if (home == nullptr) return false;
+  return (home->drain && home->drain->empty_by != 0) || (home->draining && is_autoscaled(*home));
 }
 
 bool ControlStore::wants(const MoveJournal& move) const {
@@ -44,12 +46,9 @@ std::vector<const ActorRecord*> ControlStore::journals_on(const std::string& nod
   return all;
 }
 
-Result<std::vector<NodeId>> ControlStore::journal_destinations(const ActorRecord& record) const {
+std::vector<NodeId> ControlStore::journal_destinations(const ActorRecord& record) const {
   const ActorSpec& spec = *record.spec;
-  if (!spec.node.empty())
-    return Error(ErrorKind::infeasible, fmt::format("the actor has the option node(\"{}\")", spec.node));
-  const NodeRecord* home = node(node_named(record.home));
-  if (home == nullptr) return Error(ErrorKind::infeasible, "the node is not running");
+  if (!spec.node.empty()) return {};
   NodeFilter filter = filter_of_queue(queue_of(spec));
   std::vector<NodeId> found;
   for (const auto& [id, node] : nodes_) {
@@ -59,19 +58,30 @@ Result<std::vector<NodeId>> ControlStore::journal_destinations(const ActorRecord
     const NodeSlots& slots = *placement_.node(id);
     if (runs_program && slots.could_hold(spec.resources) && filter.admits(slots.total())) found.push_back(id);
   }
-  if (found.empty()) return Error(ErrorKind::infeasible, "no other permanent node can hold the actor");
   std::ranges::sort(found, {}, [&](NodeId id) {
     return std::tuple(!placement_.node(id)->free().covers(spec.resources), placement_.live(id), id);
   });
   return found;
 }
 
+// An upgrade has several specs, which must agree about the store.
+bool ControlStore::wants(const JournalMoved& move) const {
+  if (!wants(MoveJournal{move.actor})) return false;
+  const ActorRecord& record = actors_.at(move.actor);
+  bool is_changing = record.next_spec || (record.upgrade && record.upgrade->to_spec);
+  return record.incarnation == move.incarnation && record.home == move.from &&
+         !(move.to.empty() && is_changing);
+}
+
 void ControlStore::on(JournalMoved& e, Actions& out) {
-  bool is_current = wants(MoveJournal{e.actor}) && actors_.at(e.actor).incarnation == e.incarnation &&
-                    actors_.at(e.actor).home == e.from;
-  if (!is_current) return reply(e.request, Error(ErrorKind::cancelled, "the copy is out of date"), 0, out);
+  if (!wants(e)) return reply(e.request, Error(ErrorKind::cancelled, "the copy is out of date"), 0, out);
   ActorRecord& record = actors_.at(e.actor);
   record.home = e.to;
+  if (e.to.empty()) {
+    auto spec = std::make_shared<ActorSpec>(*record.spec);
+    spec->durability->place = Durability::Place::store;
+    record.spec = std::move(spec);
+  }
   if (record.upgrade && record.upgrade->is_trial) record.upgrade->from_home = e.to;
   persist(record, out);
   enqueue_anew(record);

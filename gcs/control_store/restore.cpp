@@ -145,8 +145,8 @@ void ControlStore::restore_actor(StoredActor& stored, Restored& found, Actions& 
   ++counts_[static_cast<int>(record.phase)];
   if (stored.node && !leased) persist(record, out);  // it says so from now on
   if (dead && !leased) {
-    record.spec =
-        stored.upgrade && stored.upgrade->from_spec ? stored.upgrade->from_spec : record.settled_spec();
+    replace_spec(record, stored.upgrade && stored.upgrade->from_spec ? stored.upgrade->from_spec
+                                                                     : record.settled_spec());
     record.next_spec = nullptr;
     if (stored.upgrade && stored.upgrade->is_trial) record.home = stored.upgrade->from_home;
     if (record.is_stopped)

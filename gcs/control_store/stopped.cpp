@@ -78,7 +78,10 @@ SpawnResult ControlStore::resume_for(ActorRecord& record, const ActorSpec& asked
     problem = fmt::format("the stopped durable actor {} cannot be resumed: {}", asked.name, problem);
     return {asked.actor, std::make_shared<Error>(ErrorKind::invalid_argument, std::move(problem))};
   }
-  if (has_state && (kept.place != asked.durability->place || kept.path != asked.durability->path)) {
+  // A drain or a backup may have moved the journal to the store, which is at least as safe as any choice.
+  bool may_stay = asked.durability->is_place_default || kept.place == Durability::Place::store;
+  if (has_state && !may_stay &&
+      (kept.place != asked.durability->place || kept.path != asked.durability->path)) {
     return {
         asked.actor,
         std::make_shared<Error>(
@@ -91,7 +94,7 @@ SpawnResult ControlStore::resume_for(ActorRecord& record, const ActorSpec& asked
   spec.actor = record.spec->actor;
   if (has_state) {
     spec.args = record.spec->args;
-    spec.durability->key = kept.key;
+    spec.durability->continue_in(kept);
   } else {
     record.home.clear();
   }
@@ -140,9 +143,7 @@ std::optional<Error> ControlStore::resume_in_place(ActorRecord& record, Actions&
 void ControlStore::resume(ActorRecord& record, ActorSpec spec, JobId job, Actions& out) {
   stopped_.erase({spec.full_name(), spec.actor});
   if (!spec.name.empty()) names_.emplace(spec.full_name(), spec.actor);
-  unindex_follower(*record.spec);
-  record.spec = std::make_shared<const ActorSpec>(std::move(spec));
-  index_follower(*record.spec);
+  replace_spec(record, std::make_shared<const ActorSpec>(std::move(spec)));
   record.is_stopped = false;
   record.departure = Departure::failure;
   record.restarts = record.failed_starts = 0;

@@ -39,7 +39,10 @@ Result<SpecPtr> ControlStore::upgraded_spec(const ActorRecord& record, const Act
   to->environment = asked.environment;
   to->partitioning = asked.partitioning;
   to->durability = asked.durability;
-  if (to->durability && from.durability) to->durability->key = from.durability->key;
+  if (to->durability && from.durability) {
+    to->durability->key = from.durability->key;
+    if (asked.durability->is_place_default) to->durability->continue_in(*from.durability);
+  }
   std::string problem;
   if (asked.class_name != from.class_name)
     problem = fmt::format("this program asks for the class {}", asked.class_name);

@@ -91,21 +91,25 @@ void ControlStore::on(TakeOver& e, Actions& out) {
 
 void ControlStore::on(RestoreState& e, Actions& out) {
   auto at = actors_.find(e.actor);
-  if (at == actors_.end() || at->second.is_deleted()) {
+  bool is_missing = at == actors_.end() || at->second.is_deleted();
+  const ActorRecord* owner = e.spec && e.spec->follows_owner ? actor(e.spec->owner) : nullptr;
+  if (is_missing && (owner == nullptr || owner->phase == ActorPhase::dead)) {
     return reply(e.request,
                  Error(ErrorKind::not_found, fmt::format("actor {} not found", to_string(e.actor))), turn_,
                  out);
   }
-  if (auto refusal = at->second.is_stopped ? resume_in_place(at->second, out) : std::nullopt)
+  ActorRecord& record = is_missing ? recreate_follower(e.spec, out) : at->second;
+  if (auto refusal = record.is_stopped ? resume_in_place(record, out) : std::nullopt)
     return reply(e.request, std::move(*refusal), turn_, out);
-  ActorRecord& record = at->second;
   JobId job = record.next_job();
   Upgrade upgrade{.from = job, .to = job, .consent = e.consent, .restores = true, .requests = {e.request}};
-  if (has_lost_home(record) && !record.settled_spec()->node.empty()) {
-    auto unbound = std::make_shared<ActorSpec>(*record.settled_spec());
-    unbound->node.clear();
-    upgrade.to_spec = std::move(unbound);
+  auto spec = std::make_shared<ActorSpec>(*record.settled_spec());
+  if (has_lost_home(record)) spec->node.clear();
+  if (e.spec) {
+    spec->args = e.spec->args;
+    spec->durability->key = e.spec->durability->key;
   }
+  if (*spec != *record.settled_spec()) upgrade.to_spec = std::move(spec);
   request_upgrade(record, std::move(upgrade), out);
 }
 
@@ -280,7 +284,7 @@ void ControlStore::name_heir(ActorRecord& record, JobId heir) {
 void ControlStore::inherit(ActorRecord& record, Actions& out) {
   if (record.phase == ActorPhase::dead) return;
   if (record.next_spec) {
-    record.spec = std::exchange(record.next_spec, nullptr);
+    replace_spec(record, std::exchange(record.next_spec, nullptr));
     persist(record, out);
   }
   if (!record.heir) return;

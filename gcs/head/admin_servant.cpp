@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/control/kj_error.h"
+#include "gcs/head/node_files.h"
 #include "gcs/head/servants.h"
 
 #include "gcs/head/cancellation.h"
@@ -143,6 +144,7 @@ kj::Promise<void> AdminServant::logs(LogsContext context) {
   JobId job;
   ProcessId process;
   std::vector<NodeId> nodes;
+  std::string absence;  // Why nothing can be shown if the head has no copy either.
   if (target.rfind("job:", 0) == 0) {
     job = job_target(target);
     require(Access::read, job);
@@ -151,14 +153,25 @@ kj::Promise<void> AdminServant::logs(LogsContext context) {
     const ActorRecord* record = &find_actor(target, Access::read, true);
     NodeId node = record->node ? record->node : record->last_node;
     if (!record->node && head().node(node) == nullptr) {
-      fail(ErrorKind::not_found, fmt::format("actor {} is not running on any node; see the logs of job:{}",
-                                             target, to_string(record->job)));
+      absence = fmt::format("actor {} is not running on any node; see the logs of job:{}", target,
+                            to_string(record->job));
     }
     job = record->job;
     process = record->node ? record->process : record->last_process;
     nodes.push_back(node);
   }
-  auto answers = kj::heapArrayBuilder<kj::Promise<std::string>>(nodes.size());
+  auto answers = kj::heapArrayBuilder<kj::Promise<std::string>>(nodes.size() + 1);
+  const JobRecord* program = core.job(job);
+  bool may_have_copies = head().node_files() != nullptr && program != nullptr && (absence.empty() || process);
+  auto copies = may_have_copies ? head().node_files()->logs().read_program(*program, process, lines)
+                                : std::map<std::string, std::string>();
+  answers.add(copies.then([this, process, absence](const std::map<std::string, std::string>& logs) {
+    std::string all;
+    for (const auto& [node, log] : logs)
+      if (!head().core().node_named(node)) all += (process ? "" : "== node " + node + "\n") + log;
+    if (all.empty() && !absence.empty()) fail(ErrorKind::not_found, absence);
+    return all;
+  }));
   for (NodeId id : nodes) {
     NodeOutbox* peer = head().node(id);
     if (peer == nullptr) {
@@ -182,6 +195,17 @@ kj::Promise<void> AdminServant::logs(LogsContext context) {
     std::string all;
     for (const std::string& one : texts) all += one;
     context.getResults().setText(text(all));
+  });
+}
+
+kj::Promise<void> AdminServant::keptFiles(KeptFilesContext context) {
+  if (head().node_files() == nullptr) return kj::READY_NOW;
+  return head().node_files()->list_kept(caller().user).then([context](NodeFiles::Listing&& found) mutable {
+    auto results = context.getResults();
+    write_kept_directories(results.initDirectories(static_cast<unsigned>(found.directories.size())),
+                           found.directories);
+    auto problems = results.initProblems(static_cast<unsigned>(found.problems.size()));
+    for (unsigned i = 0; i < problems.size(); ++i) problems.set(i, text(found.problems[i]));
   });
 }
 

@@ -10,6 +10,7 @@
 #include "core/control/kj_error.h"
 #include "gcs/head/fleet_snapshot.h"
 #include "gcs/head/head_state.h"
+#include "gcs/head/node_files.h"
 
 namespace troupe::gcs {
 namespace {
@@ -32,7 +33,7 @@ void Fleet::begin() {
 kj::Promise<void> Fleet::watch() {
   return head_.timer().afterDelay(options_.look).then([this] {
     // A head that was replaced must not touch its successor's nodes.
-    if (head_.sure()) turn();
+    if (head_.sure() && !is_rescuing_all_) turn();
     return watch();
   });
 }
@@ -99,7 +100,10 @@ void Fleet::ask_for_objects() {
     const NodeRecord* node = head_.core().node(id);
     // Remaining actors may create more objects.
     if (node == nullptr || !node->draining || head_.core().placement().live(id) != 0) continue;
+    const NodeSlots* slots = head_.core().placement().node(id);
+    if (slots == nullptr || slots->free() != slots->total()) continue;
     leaving.insert(instance->name);
+    if (!rescue(*node, id)) continue;
     if (!head_.options().vacate) {
       held_[instance->name] = 0;
       continue;
@@ -110,6 +114,57 @@ void Fleet::ask_for_objects() {
                                [](kj::Exception&&) {}));  // The request is retried unless the node is lost.
   }
   std::erase_if(held_, [&](const auto& one) { return leaving.count(one.first) == 0; });
+  std::erase_if(rescues_, [&](const auto& one) { return !leaving.contains(one.first); });
+}
+
+bool Fleet::rescue(const NodeRecord& node, NodeId id) {
+  const std::vector<const ActorRecord*> journals = head_.core().journals_on(node.info.name);
+  for (const ActorRecord* actor : journals) head_.journal_mover().add(actor->spec->actor);
+  if (head_.node_files() == nullptr) return journals.empty();
+  Rescue& rescue = rescues_[node.info.name];
+  if (rescue.is_done || rescue.is_running || head_.timer().now() < rescue.next)
+    return rescue.is_done && journals.empty();
+  rescue.is_running = true;
+  auto succeeded = [this, &rescue] {
+    rescue.is_done = true;
+    next_count_ = head_.timer().now();
+  };
+  auto failed = [this, &rescue, name = node.info.name](kj::Exception&& failure) {
+    std::string why = error_of(failure).message;
+    if (std::exchange(rescue.problem, why) != why)
+      log(Level::warning,
+          fmt::format(
+              "node {0} stays until its logs and kept files are copied, or until `troupe kill node:{0}`: {1}",
+              name, why));
+    rescue.is_running = false;
+    rescue.next = head_.timer().now() + kCountObjects;
+  };
+  rescue.work = kj::evalNow([&] { return head_.node_files()->rescue(id); })
+                    .then(kj::mv(succeeded), kj::mv(failed))
+                    .eagerlyEvaluate(nullptr);
+  return false;
+}
+
+kj::Promise<void> Fleet::rescue_all() {
+  is_rescuing_all_ = true;
+  return when_rescued().then([this] { is_rescuing_all_ = false; });
+}
+
+kj::Promise<void> Fleet::when_rescued() {
+  bool has_all = true;
+  for (const Instance* instance : scaler_.instances()) {
+    NodeId id = head_.core().node_named(instance->name);
+    if (head_.node(id) == nullptr) continue;
+    const NodeRecord& node = *head_.core().node(id);
+    // A journal can move only when its actor has no process.
+    auto is_running = [](const ActorRecord* actor) { return actor->node && !actor->ending; };
+    auto journals = head_.core().journals_on(instance->name);
+    if (!journals.empty() && (!node.draining || std::ranges::any_of(journals, is_running)))
+      head_.apply(NodeDrain{0, instance->name, true, 0});
+    has_all = rescue(node, id) && has_all;
+  }
+  if (has_all) return kj::READY_NOW;
+  return head_.timer().afterDelay(20 * kj::MILLISECONDS).then([this] { return when_rescued(); });
 }
 
 kj::Promise<void> Fleet::end() {

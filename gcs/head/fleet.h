@@ -14,7 +14,7 @@
 
 #include "core/protocol/fleet.capnp.h"
 #include "gcs/autoscaler/autoscaler.h"
-#include "gcs/control_store/types.h"
+#include "gcs/control_store/records.h"
 #include "gcs/providers/provider.h"
 
 namespace troupe::gcs {
@@ -32,7 +32,9 @@ class Fleet {
  public:
   Fleet(HeadState& head, FleetOptions options);
 
-  void begin();             // Call it once the control store is restored and nodes can join.
+  void begin();  // Call it once the control store is restored and nodes can join.
+  // Resolves when the head has the journals, logs and kept files of all launched nodes that are running.
+  kj::Promise<void> rescue_all();
   kj::Promise<void> end();  // Terminates all launched nodes, and waits for them up to a timeout.
   void view(wire::FleetView::Builder to) const;
 
@@ -48,6 +50,10 @@ class Fleet {
   bool needs(const std::string& engine) const;
   void ask(const std::string& name, Provider& provider);
   void ask_for_objects();
+  // Returns whether the node has no journal, log or kept file that the head lacks, and otherwise fetches
+  // them.
+  bool rescue(const NodeRecord& node, NodeId id);
+  kj::Promise<void> when_rescued();
 
   // fleet_orders.cpp
   void carry_out(const Orders& orders);
@@ -59,7 +65,15 @@ class Fleet {
   Autoscaler scaler_;
   std::map<std::string, Engine> engines_;
   std::map<std::string, std::uint64_t> held_;  // The referenced objects of each closed node.
+  struct Rescue {
+    bool is_running = false, is_done = false;
+    std::string problem;
+    kj::TimePoint next = kj::origin<kj::TimePoint>();
+    kj::Promise<void> work = nullptr;
+  };
+  std::map<std::string, Rescue> rescues_;  // Of closed nodes.
   bool has_had_node_ = false;
+  bool is_rescuing_all_ = false;
   kj::TimePoint next_count_ = kj::origin<kj::TimePoint>();
 };
 

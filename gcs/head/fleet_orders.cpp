@@ -33,6 +33,7 @@ void Fleet::carry_out(const Orders& orders) {
   for (auto& [number, done] : written) head_.background(done.catch_([](kj::Exception&&) {}));
   for (const Orders::Close& close : orders.close) {
     held_.erase(close.node);
+    rescues_.erase(close.node);
     head_.apply(NodeDrain{0, close.node, true, close.moves ? kNotice : -1});
   }
   for (const std::string& node : orders.reopen) head_.apply(NodeDrain{0, node, false});

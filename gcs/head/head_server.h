@@ -16,6 +16,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 
 #include "core/auth/handshake.h"
@@ -24,6 +25,7 @@
 #include "gcs/access/audit_log.h"
 #include "gcs/backup/restore_record.h"
 #include "gcs/control_store/control_store.h"
+#include "gcs/head/kept_state.h"
 #include "gcs/observer/event_log.h"
 #include "gcs/store/store.h"
 
@@ -52,9 +54,16 @@ class HeadServer {
     std::uint64_t number = 0;                        // another for each start of a head; 0: chosen at random
     std::shared_ptr<const FleetOptions> fleet = {};  // nodes that come and go by themselves (fleet.h)
     std::string events = {};  // the file of its observer (gcs/observer); empty: it has none
-    // Tells this cluster's programs apart from others in a shared blob store. If it is empty, the cluster is
-    // temporary, and keeps no programs for detached actors.
-    std::string cluster_key = {};
+    KeptState keeps = KeptState::nothing;
+    // The cluster's ID if the store has records but no ID. Releases before 0.6 derived it from the state's
+    // path.
+    std::string earlier_cluster_id = {};
+    // If it is not empty, a durable actor that would outlive its program is refused for this reason.
+    std::string durable_refusal = {};
+    std::size_t max_journal_value_bytes = 1 << 20;  // Larger values are blobs.
+    // Returns the snapshot's image in an exported state (runtime/durable/state_file.h).
+    std::function<Result<std::span<const std::byte>>(std::span<const std::byte>)> read_exported_image = {};
+    std::string log_archive = {};  // A directory. Without it, the files of nodes cannot be reached.
     // Reads the job table of release 0.2 from its actor's journal. Without it, that table is not migrated.
     std::function<Result<std::vector<LegacyJob>>(const std::vector<Entry>&)> read_legacy_jobs = {};
     std::optional<Token> token = {};  // The cluster token. Without it, the head cannot have users.

@@ -18,7 +18,11 @@ HeadShutdown::HeadShutdown(HeadState& head) : head_(head) {
   reached_ = pair.promise.fork();
 }
 
-void HeadShutdown::with_cluster(bool forget) { shut_down(head_.timer().now() + kStoreTimeout, forget); }
+void HeadShutdown::with_cluster(bool forget) {
+  auto proceed = [this, forget] { shut_down(head_.timer().now() + kStoreTimeout, forget); };
+  if (head_.fleet() == nullptr || forget) return proceed();
+  head_.background(head_.fleet()->rescue_all().then(kj::mv(proceed)));
+}
 
 void HeadShutdown::alone() {
   alone_ = true;

@@ -11,6 +11,7 @@
 #include "core/control/periods.h"
 #include "gcs/head/hand_over.h"
 #include "gcs/head/job_migration.h"
+#include "gcs/head/node_files.h"
 #include "gcs/head/record_codec.h"
 #include "gcs/head/task_orders.h"
 #include "gcs/observer/observer.h"
@@ -30,6 +31,7 @@ HeadState::HeadState(kj::Timer& timer, Store& store, HeadServer::Options options
       tasks_(*this) {
   started_ = now();
   if (options_.fleet) fleet_ = std::make_unique<Fleet>(*this, *options_.fleet);
+  if (!options_.log_archive.empty()) node_files_ = std::make_shared<NodeFiles>(*this, options_.log_archive);
   std::random_device random;
   if (options_.number == 0) options_.number = std::uint64_t{random()} << 32 | random() | 1;
 }
@@ -49,7 +51,10 @@ void HeadState::restore(Result<Tables> loaded, kj::PromiseFulfiller<void>& done)
     return;
   }
   Batch repairs;
-  Snapshot snapshot = decode(*loaded, repairs);
+  cluster_id_ =
+      take_cluster_id(*loaded, fmt::format("{:016x}", number()), options_.earlier_cluster_id, repairs);
+  Snapshot snapshot = options_.keeps == KeptState::durable_actors ? decode_durable_actors(*loaded, repairs)
+                                                                  : decode(*loaded, repairs);
   access_.restore((*loaded)[static_cast<std::size_t>(StoreTable::users)], repairs);
   damage_.unreadable(repairs, (*loaded)[static_cast<std::size_t>(StoreTable::quarantine)]);
   Actions out;
@@ -67,11 +72,13 @@ void HeadState::restore(Result<Tables> loaded, kj::PromiseFulfiller<void>& done)
     if (alive.expired() || closed_) return std::nullopt;
     Batch all = encode_all(core_);
     access_.append_records(all);
+    all.push_back(encode_cluster_id(cluster_id_));
     return all;
   });
   tasks_.add(peers_.watch_nodes());
   if (options_.deadlock_timeout) tasks_.add(deadlocks_.run());
   turns_.begin();
+  journal_blobs_.begin();
   done.fulfill();
 }
 

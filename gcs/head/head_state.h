@@ -27,6 +27,7 @@
 #include "gcs/head/head_server.h"
 #include "gcs/head/head_shutdown.h"
 #include "gcs/head/journal_mover.h"
+#include "gcs/head/journal_writes.h"
 #include "gcs/head/message_reports.h"
 #include "gcs/head/pending_requests.h"
 #include "gcs/head/program_files.h"
@@ -35,12 +36,9 @@
 
 namespace troupe::gcs {
 
+class NodeFiles;
 class Observer;
-
-// A state that a command offers to a durable actor.
-struct PendingRestore {
-  wire::StateSource::Client source;
-};
+class ServiceRestore;
 
 class HeadState : public std::enable_shared_from_this<HeadState>, public kj::TaskSet::ErrorHandler {
  public:
@@ -91,8 +89,13 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   kj::Timer& timer() { return timer_; }
   Groups& groups() { return groups_; }
   ProgramFiles& program_files(JobId job);  // Those of the job's owner.
-  std::map<ActorId, PendingRestore>& restores() { return restores_; }
-  const JournalMover& journal_mover() const { return journal_mover_; }
+  std::map<ActorId, std::shared_ptr<ServiceRestore>>& restores() { return restores_; }
+  JournalMover& journal_mover() { return journal_mover_; }
+  JournalBlobs& journal_blobs() { return journal_blobs_; }
+  JournalWrites& journal_writes() { return journal_writes_; }
+  NodeFiles* node_files() { return node_files_.get(); }  // It is null without Options::log_archive.
+  // It is random, and stays with the store. It tells clusters apart in what outlives them.
+  const std::string& cluster_id() const { return cluster_id_; }
   MessageReports& message_reports() { return message_reports_; }
   const MessageReports& message_reports() const { return message_reports_; }
   AccessControl& access() { return access_; }
@@ -130,6 +133,7 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   Store& store_;
   HeadServer::Options options_;
   ControlStore core_;
+  std::string cluster_id_;
   Time started_ = 0;
   bool closed_ = false;
   bool scheduled_ = false;
@@ -146,8 +150,11 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   AccessControl access_{*this};
   DeadlockWatch deadlocks_{*this, options_.deadlock_timeout.value_or(0)};
   std::map<std::string, ProgramFiles> program_files_;  // By owner.
-  std::map<ActorId, PendingRestore> restores_;
+  std::map<ActorId, std::shared_ptr<ServiceRestore>> restores_;
   JournalMover journal_mover_{*this};
+  JournalBlobs journal_blobs_{*this};
+  JournalWrites journal_writes_{*this};
+  std::shared_ptr<NodeFiles> node_files_;
   MessageReports message_reports_{core_};
   std::unique_ptr<Fleet> fleet_;
   std::shared_ptr<Observer> observer_;

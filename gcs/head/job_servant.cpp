@@ -5,10 +5,12 @@
 #include <set>
 #include <span>
 
+#include "core/cluster/flat_message.h"
 #include "core/cluster/step_session.h"
 #include "core/control/kj_error.h"
 #include "gcs/head/cancellation.h"
 #include "gcs/head/job_wire.h"
+#include "gcs/head/node_files.h"
 #include "gcs/head/servants.h"
 #include "gcs/head/task_orders.h"
 #include "gcs/head/views.h"
@@ -275,15 +277,25 @@ kj::Promise<void> AdminServant::readJobLog(ReadJobLogContext context) {
     refuse_call(ErrorKind::not_found, fmt::format("job {} has no log of attempt {} on node rank {}",
                                                   job.id.value, params.getAttempt(), params.getRank()));
   TaskKey task{job.id, attempt->number, params.getRank(), attempt->started};
-  auto use_tail = [this, context, task, position = params.getPosition()]() mutable {
-    const LogTail* tail = head().core().batch().tails().find(task.job, task.attempt, task.rank);
-    write_tail(context.getResults().initChunk(), tail != nullptr ? *tail : LogTail(), position);
+  auto use_copy = [this, context, task, position = params.getPosition()]() mutable {
+    NodeFiles* files = head().node_files();
+    auto archived = files != nullptr ? files->logs().read_task(task, position) : std::string();
+    return archived.then([this, context, task, position](const std::string& bytes) mutable {
+      const LogTail* tail = head().core().batch().tails().find(task.job, task.attempt, task.rank);
+      if (!bytes.empty()) {
+        read_flat_message<wire::LogChunk>(bytes, [&](auto chunk) { context.getResults().setChunk(chunk); });
+        // A task that was running when its log was copied may have printed more.
+        auto chunk = context.getResults().getChunk();
+        if (position < chunk.getSize() || tail == nullptr) {
+          if (tail != nullptr) chunk.setSize(std::max(chunk.getSize(), tail->size));
+          return;
+        }
+      }
+      write_tail(context.getResults().initChunk(), tail != nullptr ? *tail : LogTail(), position);
+    });
   };
   NodeOutbox* node = head().node(core.node_named(attempt->nodes[task.rank]));
-  if (node == nullptr) {
-    use_tail();
-    return kj::READY_NOW;
-  }
+  if (node == nullptr) return use_copy();
   auto request = node->agent().castAs<wire::TaskAgent>().readTaskLogRequest();
   write(request.initKey(), task);
   request.setPosition(params.getPosition());
@@ -293,8 +305,8 @@ kj::Promise<void> AdminServant::readJobLog(ReadJobLogContext context) {
   return head()
       .timer()
       .timeoutAfter(kNodeLogTimeout, kj::mv(reply))
-      .then([context](auto&& response) mutable { context.getResults().setChunk(response.getChunk()); },
-            [use_tail](kj::Exception&&) mutable { use_tail(); });
+      .then([context](auto&& response) mutable { context.getResults().setChunk(response.getChunk()); })
+      .catch_([use_copy](kj::Exception&&) mutable { return use_copy(); });
 }
 
 kj::Promise<void> AdminServant::execInJob(ExecInJobContext context) {

@@ -8,6 +8,25 @@
 
 namespace troupe::gcs {
 
+void write_journal_location(wire::JournalOnNode::Builder to, const HeadState& head,
+                            const ActorRecord& record) {
+  const Durability& journal = *record.settled_spec()->durability;
+  to.initOf().setActor(record.spec->actor.value);
+  to.getOf().setIncarnation(record.incarnation);
+  to.setKey(journal.key);
+  to.setSharedDirectory(journal.path.c_str());
+  head.access().write_owner(to.initOwner(), record.job);
+}
+
+kj::Promise<void> JournalMover::copy_to_store(const JournalMoved& move,
+                                              wire::JournalContents::Reader contents) {
+  auto prepared = head_.journal_blobs().prepare(move.actor, contents);
+  return prepared.then([this, move](std::vector<JournalField>&& fields) {
+    return head_.journal_writes().replace(move.actor, std::move(fields),
+                                          [this, move] { return head_.core().wants(move); });
+  });
+}
+
 void JournalMover::add(ActorId actor) {
   if (!moves_.try_emplace(actor).second) return;
   queue_.push_back(actor);
@@ -25,7 +44,10 @@ void JournalMover::start_moves() {
     ActorId actor = queue_.front();
     ++running_;
     auto failed = [this, actor](kj::Exception&& failure) {
-      moves_.at(actor).failure = error_of(failure).message;
+      const std::string why = error_of(failure).message;
+      if (std::exchange(moves_.at(actor).failure, why) != why)
+        log(Level::warning,
+            fmt::format("cannot move the journal of actor {} yet: {}", to_string(actor), why));
     };
     head_.background(
         head_.timer()
@@ -53,26 +75,23 @@ kj::Promise<void> JournalMover::attempt(ActorId actor) {
   const ControlStore& core = head_.core();
   if (!core.wants(MoveJournal{actor})) return kj::READY_NOW;
   const ActorRecord& record = *core.actor(actor);
-  auto destinations = core.journal_destinations(record);
-  if (!destinations) return kj_exception(destinations.error());
-  NodeId to = (*destinations)[moves_.at(actor).attempts++ % destinations->size()];
+  std::vector<NodeId> destinations = core.journal_destinations(record);
+  const std::size_t choice = moves_.at(actor).attempts++ % (destinations.size() + 1);
+  const NodeId to = choice < destinations.size() ? destinations[choice] : NodeId();
   NodeOutbox* source = head_.node(core.node_named(record.home));
   NodeOutbox* target = head_.node(to);
-  if (source == nullptr || target == nullptr)
+  if (source == nullptr || (to && target == nullptr))
     return kj_exception(Error(ErrorKind::unavailable, "a node is not connected to the head"));
 
   auto read = source->agent().readJournalRequest();
-  auto store = target->agent().storeJournalRequest();
+  auto store = (to ? target : source)->agent().storeJournalRequest();
   auto drop = source->agent().dropJournalRequest();
-  for (wire::JournalOnNode::Builder journal : {read.initJournal(), store.initJournal(), drop.initJournal()}) {
-    journal.initOf().setActor(actor.value);
-    journal.getOf().setIncarnation(record.incarnation);
-    journal.setKey(record.settled_spec()->durability->key);
-    head_.access().write_owner(journal.initOwner(), record.job);
-  }
-  JournalMoved moved{0, actor, record.incarnation, record.home, core.node(to)->info.name};
+  for (wire::JournalOnNode::Builder journal : {read.initJournal(), store.initJournal(), drop.initJournal()})
+    write_journal_location(journal, head_, record);
+  JournalMoved moved{0, actor, record.incarnation, record.home, to ? core.node(to)->info.name : ""};
   return read.send()
-      .then([store = kj::mv(store)](auto&& response) mutable {
+      .then([this, moved, store = kj::mv(store)](auto&& response) mutable {
+        if (moved.to.empty()) return copy_to_store(moved, response.getContents());
         store.setContents(response.getContents());
         return store.send().ignoreResult();
       })
@@ -83,8 +102,9 @@ kj::Promise<void> JournalMover::attempt(ActorId actor) {
         });
       })
       .then([moved, drop = kj::mv(drop)](kj::Own<Answer>&&) mutable {
-        log(Level::info, fmt::format("moved the journal of actor {} from node {} to node {}",
-                                     to_string(moved.actor), moved.from, moved.to));
+        log(Level::info,
+            fmt::format("moved the journal of actor {} from node {} to {}", to_string(moved.actor),
+                        moved.from, moved.to.empty() ? "the store" : "node " + moved.to));
         return drop.send().ignoreResult();
       });
 }

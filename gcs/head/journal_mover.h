@@ -1,5 +1,5 @@
-// Carries out MoveJournal: it has the journal copied between two agents, and repeats that until the control
-// store no longer wants it. The bytes pass through the head in pieces.
+// Carries out MoveJournal: it copies the journal to another node, or else to the store, and repeats that
+// until the control store no longer wants it. The bytes pass through the head in pieces.
 //
 // Owner: HeadState. Thread: the control thread.
 #pragma once
@@ -10,11 +10,16 @@
 #include <map>
 #include <string>
 
-#include "core/base/ids.h"
+#include "core/protocol/cluster.capnp.h"
+#include "gcs/control_store/events.h"
+#include "gcs/control_store/records.h"
 
 namespace troupe::gcs {
 
 class HeadState;
+
+void write_journal_location(wire::JournalOnNode::Builder to, const HeadState& head,
+                            const ActorRecord& record);
 
 class JournalMover {
  public:
@@ -32,6 +37,7 @@ class JournalMover {
 
   void start_moves();
   kj::Promise<void> attempt(ActorId actor);
+  kj::Promise<void> copy_to_store(const JournalMoved& move, wire::JournalContents::Reader contents);
   void finish_attempt(ActorId actor);
 
   HeadState& head_;

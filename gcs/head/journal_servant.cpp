@@ -6,8 +6,11 @@
 
 #include <algorithm>
 #include <charconv>
+#include <map>
 
+#include "core/cluster/job_spec.h"
 #include "core/control/kj_error.h"
+#include "core/control/state_transfer.h"
 #include "gcs/head/cancellation.h"
 #include "gcs/head/record_codec.h"
 #include "gcs/head/servants.h"
@@ -16,81 +19,103 @@
 namespace troupe::gcs {
 namespace {
 
-using WriteDone = kj::Own<kj::PromiseFulfiller<void>>;
-
 constexpr const char* kOwner = "owner";
-constexpr const char* kSnapshot = "snapshot";
 // Stands there before an actor is alive for the first time: it may have to be made again before its first
 // call.
 constexpr const char* kBegun = "begun";
 
-Write field(ActorId actor, const std::string& name, std::optional<std::string> value) {
-  return {StoreTable::journals, std::to_string(actor.value) + "/" + name, std::move(value)};
+// It takes a last snapshot while it stops. The next incarnation starts only when it has no process any more.
+bool runs_in(const HeadState& head, ProcessId process, ActorId actor, std::uint32_t incarnation) {
+  const ActorRecord* record = head.core().actor(actor);
+  return record != nullptr && record->process == process && record->incarnation == incarnation &&
+         !record->is_deleted();
 }
 
-std::string bytes(capnp::Data::Reader from) {
-  return std::string(reinterpret_cast<const char*>(from.begin()), from.size());
+// What is still on its way through an earlier session has been sent again through this one, and more after
+// it.
+bool is_replaced(HeadState& head, ProcessId process, std::uint64_t generation) {
+  const ClientOutbox* peer = head.client(process);
+  return peer != nullptr && peer->generation() != generation;
 }
 
-capnp::Data::Reader as_data(std::string_view from) {
-  return kj::arrayPtr(reinterpret_cast<const kj::byte*>(from.data()), from.size());
-}
-
-// Whatever the store has: the incarnation may write, now or later.
-kj::Exception refusal(const Store& store, const Error& error) {
-  return store.fenced() ? replaced_head(store) : kj_exception(Error(ErrorKind::unavailable, error.message));
-}
-
-kj::Promise<void> write(Store& store, Batch batch) {
-  auto pair = kj::newPromiseAndFulfiller<void>();
-  auto done = std::make_shared<WriteDone>(kj::mv(pair.fulfiller));
-  store.write(std::move(batch), [done, &store](Result<void> result) {
-    if (result)
-      (*done)->fulfill();
-    else
-      (*done)->reject(refusal(store, result.error()));
-  });
-  return kj::mv(pair.promise);
-}
-
-kj::Promise<kj::Own<std::vector<Entry>>> read(Store& store, ActorId actor) {
-  auto pair = kj::newPromiseAndFulfiller<kj::Own<std::vector<Entry>>>();
-  auto done =
-      std::make_shared<kj::Own<kj::PromiseFulfiller<kj::Own<std::vector<Entry>>>>>(kj::mv(pair.fulfiller));
+kj::Promise<std::vector<Entry>> read_entries(Store& store, ActorId actor) {
+  auto pair = kj::newPromiseAndFulfiller<std::vector<Entry>>();
+  auto done = std::make_shared<decltype(pair.fulfiller)>(kj::mv(pair.fulfiller));
   store.read_journal(std::to_string(actor.value), [done](Result<std::vector<Entry>> found) {
     if (found)
-      (*done)->fulfill(kj::heap<std::vector<Entry>>(std::move(*found)));
+      (*done)->fulfill(std::move(*found));
     else
       (*done)->reject(kj_exception(found.error()));
   });
   return kj::mv(pair.promise);
 }
 
-// "POSITION BYTES"
-void split_snapshot(const std::string& from, std::uint64_t& at, std::string_view& image) {
-  auto space = from.find(' ');
-  at = 0;
-  std::from_chars(from.data(), from.data() + std::min(space, from.size()), at);
-  image = space == from.npos ? std::string_view() : std::string_view(from).substr(space + 1);
+void require_complete(ActorId actor, const std::vector<Entry>& entries) {
+  std::string problem;
+  if (std::ranges::all_of(entries, [](const Entry& entry) { return entry.key == kOwner; }))
+    problem = "the actor's journal is missing from the store";
+  if (std::ranges::contains(entries, kIncompleteJournal, &Entry::key)) {
+    problem = fmt::format(
+        "the latest journal entries of actor {} were lost in a failover of the store; see control_store.md",
+        to_string(actor));
+  }
+  if (!problem.empty()) kj::throwFatalException(kj_exception(Error(ErrorKind::not_found, problem)));
+}
+
+void write_journal(wire::Session::JournalLoadResults::Builder to, std::vector<Entry> found) {
+  constexpr std::size_t kMaxMessageBytes = 48 << 20;
+  auto entries = std::make_shared<const std::vector<Entry>>(std::move(found));
+  std::string_view snapshot;
+  std::map<std::uint64_t, std::string_view> blocks;
+  std::size_t size = 0;
+  for (const auto& [key, value] : *entries) {
+    size += value.size();
+    std::uint64_t position = 0;
+    if (key == kSnapshotField) {
+      const char* space = std::from_chars(value.data(), value.data() + value.size(), position).ptr;
+      to.setSnapshotAt(position);
+      snapshot =
+          std::string_view(value).substr(std::min<std::size_t>(space - value.data() + 1, value.size()));
+    } else if (std::from_chars(key.data(), key.data() + key.size(), position).ptr ==
+               key.data() + key.size()) {
+      blocks[position] = value;
+    }
+  }
+  if (size <= kMaxMessageBytes) {
+    to.setSnapshot(data_of(snapshot));
+    auto list = to.initBlocks(static_cast<unsigned>(blocks.size()));
+    for (unsigned i = 0; const auto& [first, bytes] : blocks) {
+      list[i].setFirst(first);
+      list[i++].setBytes(data_of(bytes));
+    }
+    return;
+  }
+  to.setLargeSnapshot(serve_state(std::as_bytes(std::span(snapshot)), entries));
+  // A build of 0.5 ignores the sources. This invalid block makes it fail instead of starting without its
+  // state.
+  to.initBlocks(1)[0].setBytes(data_of("large"));
+  std::vector<std::byte> all;
+  for (const auto& [first, bytes] : blocks) all.append_range(std::as_bytes(std::span(bytes)));
+  to.getBlocks()[0].setFirst(blocks.empty() ? to.getSnapshotAt() + 1 : blocks.begin()->first);
+  to.getBlocks()[0].setLargeBytes(serve_state(std::move(all)));
 }
 
 }  // namespace
 
 bool SessionServant::is_current(ActorId actor, std::uint32_t incarnation) const {
-  const ActorRecord* record = head().core().actor(actor);
-  // It takes a last snapshot while it stops. The next incarnation starts only when it has no process any
-  // more.
-  return record != nullptr && record->process == process_ && record->incarnation == incarnation &&
-         !record->is_deleted();
+  return runs_in(head(), process_, actor, incarnation);
 }
 
-// What is still on its way through an earlier session has been sent again through this one, and more after
-// it.
-void SessionServant::refuse_if_replaced() const {
-  const ClientOutbox* peer = head().client(process_);
-  if (peer == nullptr || peer->generation() == generation_) return;
-  kj::throwFatalException(kj_exception(
-      Error(ErrorKind::unavailable, "this session was replaced by a newer session of the same process")));
+JournalWrites::IsWanted SessionServant::admit_writer(ActorId actor, std::uint32_t incarnation) const {
+  head().refuse_if_overloaded();
+  if (is_replaced(head(), process_, generation_)) {
+    kj::throwFatalException(kj_exception(
+        Error(ErrorKind::unavailable, "this session was replaced by a newer session of the same process")));
+  }
+  if (!is_current(actor, incarnation)) return nullptr;
+  return [&state = head(), process = process_, generation = generation_, actor, incarnation] {
+    return runs_in(state, process, actor, incarnation) && !is_replaced(state, process, generation);
+  };
 }
 
 kj::Promise<void> SessionServant::not_current(ActorId actor, std::uint32_t incarnation) const {
@@ -102,76 +127,60 @@ kj::Promise<void> SessionServant::not_current(ActorId actor, std::uint32_t incar
 }
 
 kj::Promise<void> SessionServant::journalLoad(JournalLoadContext context) {
-  head().refuse_if_overloaded();
-  refuse_if_replaced();
   ActorId actor{context.getParams().getActor()};
   std::uint32_t incarnation = context.getParams().getIncarnation();
-  if (!is_current(actor, incarnation)) return not_current(actor, incarnation);
-  bool served = head().core().actor(actor)->served;
+  JournalWrites::IsWanted is_wanted = admit_writer(actor, incarnation);
+  if (!is_wanted) return not_current(actor, incarnation);
   allow_cancellation(context);
-  Batch batch{field(actor, kOwner, std::to_string(incarnation))};
-  if (!served) batch.push_back(field(actor, kBegun, "1"));
-  return write(head().writable_store(), std::move(batch))
-      .then([this, actor] { return read(head().writable_store(), actor); })
-      .then([context, actor](kj::Own<std::vector<Entry>>&& found) mutable {
-        auto results = context.getResults();
-        if (std::all_of(found->begin(), found->end(),
-                        [](const Entry& entry) { return entry.key == kOwner; })) {
-          kj::throwFatalException(
-              kj_exception(Error(ErrorKind::not_found, "the actor's journal is missing from the store")));
-        }
-        std::vector<std::pair<std::uint64_t, const std::string*>> blocks;
-        for (const Entry& entry : *found) {
-          std::uint64_t first = 0;
-          auto [end, bad] = std::from_chars(entry.key.data(), entry.key.data() + entry.key.size(), first);
-          if (entry.key == kIncompleteJournal) {
-            kj::throwFatalException(kj_exception(
-                Error(ErrorKind::not_found, fmt::format("the latest journal entries of actor {} were lost in "
-                                                        "a failover of the store; see control_store.md",
-                                                        to_string(actor)))));
-          } else if (entry.key == kSnapshot) {
-            std::uint64_t at;
-            std::string_view image;
-            split_snapshot(entry.value, at, image);
-            results.setSnapshotAt(at);
-            results.setSnapshot(as_data(image));
-          } else if (bad == std::errc{} && end == entry.key.data() + entry.key.size()) {
-            blocks.emplace_back(first, &entry.value);
-          }
-        }
-        std::sort(blocks.begin(), blocks.end());
-        auto list = results.initBlocks(static_cast<unsigned>(blocks.size()));
-        for (unsigned i = 0; i < list.size(); ++i) {
-          list[i].setFirst(blocks[i].first);
-          list[i].setBytes(as_data(*blocks[i].second));
-        }
+  std::vector<JournalField> fields{{{kOwner, std::to_string(incarnation)}}};
+  if (!head().core().actor(actor)->served) fields.push_back({{kBegun, "1"}});
+  return head()
+      .journal_writes()
+      .add(actor, std::move(fields), std::move(is_wanted))
+      .then([this, actor] { return read_entries(head().writable_store(), actor); })
+      .then([this, actor](std::vector<Entry>&& found) {
+        require_complete(actor, found);
+        return head().journal_blobs().resolve(actor, std::move(found));
+      })
+      .then([context](std::vector<Entry>&& found) mutable {
+        write_journal(context.getResults(), std::move(found));
       });
 }
 
 kj::Promise<void> SessionServant::journalAppend(JournalAppendContext context) {
-  head().refuse_if_overloaded();
   auto params = context.getParams();
-  refuse_if_replaced();
   ActorId actor{params.getActor()};
-  if (!is_current(actor, params.getIncarnation())) return not_current(actor, params.getIncarnation());
+  JournalWrites::IsWanted is_wanted = admit_writer(actor, params.getIncarnation());
+  if (!is_wanted) return not_current(actor, params.getIncarnation());
   auto block = params.getBlock();
-  Batch batch{field(actor, std::to_string(block.getFirst()), bytes(block.getBytes()))};
+  Entry entry{std::to_string(block.getFirst()), ""};
+  JournalBlobs& blobs = head().journal_blobs();
+  auto prepared = block.hasLargeBytes() ? blobs.prepare(actor, std::move(entry), block.getLargeBytes())
+                                        : blobs.prepare(actor, std::move(entry), block.getBytes());
   context.releaseParams();
-  return write(head().writable_store(), std::move(batch));
+  return prepared.then([this, actor, is_wanted = std::move(is_wanted)](JournalField&& field) mutable {
+    std::vector<JournalField> fields;
+    fields.push_back(std::move(field));
+    return head().journal_writes().add(actor, std::move(fields), std::move(is_wanted));
+  });
 }
 
 kj::Promise<void> SessionServant::journalSnapshot(JournalSnapshotContext context) {
-  head().refuse_if_overloaded();
   auto params = context.getParams();
-  refuse_if_replaced();
   ActorId actor{params.getActor()};
-  if (!is_current(actor, params.getIncarnation())) return not_current(actor, params.getIncarnation());
-  // All that was there before, of which a failover may have brought back some.
-  Batch batch{{StoreTable::journals, std::to_string(actor.value) + "/", std::nullopt},
-              field(actor, kOwner, std::to_string(params.getIncarnation())),
-              field(actor, kSnapshot, std::to_string(params.getAt()) + " " + bytes(params.getImage()))};
+  JournalWrites::IsWanted is_wanted = admit_writer(actor, params.getIncarnation());
+  if (!is_wanted) return not_current(actor, params.getIncarnation());
+  Entry entry{kSnapshotField, fmt::format("{} ", params.getAt())};
+  JournalBlobs& blobs = head().journal_blobs();
+  auto prepared = params.hasLargeImage() ? blobs.prepare(actor, std::move(entry), params.getLargeImage())
+                                         : blobs.prepare(actor, std::move(entry), params.getImage());
+  std::vector<JournalField> fields{{{kOwner, std::to_string(params.getIncarnation())}}};
   context.releaseParams();
-  return write(head().writable_store(), std::move(batch));
+  return prepared.then([this, actor, fields, is_wanted = std::move(is_wanted)](JournalField&& field) mutable {
+    fields.push_back(std::move(field));
+    // It replaces all that was there before, of which a failover may have brought back some.
+    return head().journal_writes().replace(actor, std::move(fields), std::move(is_wanted));
+  });
 }
 
 }  // namespace troupe::gcs

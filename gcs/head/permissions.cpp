@@ -42,7 +42,7 @@ PermissionRules list_permission_rules() {
                             "takeOver",       "lend",         "giveWay",       "gangCreate",
                             "gangAwait",      "gangRemove",   "retainProgram", "observe",
                             "stateToRestore", "keptMessages", "lostMessages",  "pendingMessages",
-                            "endsWithJob"});
+                            "endsWithJob",    "mayRestore"});
 
   served = capnp::Schema::from<wire::UsersAdmin>();
   allow(Audience::anyone,
@@ -52,8 +52,8 @@ PermissionRules list_permission_rules() {
          "readJobLog", "whoAmI",   "listUsers",  "auditLog"});
   allow(Audience::people, {"rotateToken", "share"});
   allow(Audience::members, {"kill", "record", "stacks", "submitJob", "stopJobs", "holdJobs", "releaseJobs",
-                            "changeJobs", "execInJob", "recordAction", "exportState", "restoreState",
-                            "resume", "deleteState", "settleMessages"});
+                            "changeJobs", "execInJob", "recordAction", "exportService", "restoreService",
+                            "keptFiles", "resume", "deleteState", "settleMessages"});
   allow(Audience::monitors, {"metrics"});
   allow(Audience::administrators,
         {"shutdown", "leave", "drain", "vacate", "setQueues", "addUser", "updateUser", "revokeUser"});

@@ -2,7 +2,6 @@
 
 #include <fmt/core.h>
 
-#include <chrono>
 #include <optional>
 #include <set>
 
@@ -30,7 +29,7 @@ bool is_copy_of(const std::string& path, const ProgramFile& file) {
 class ProgramFiles::Disk {
  public:
   Disk(const std::string& cluster, std::string owner)
-      : names_("programs/" + (cluster.empty() ? "temporary" : cluster)), worker_(std::move(owner)) {}
+      : names_("programs/" + cluster), worker_(std::move(owner)) {}
 
   kj::Promise<std::string> run(std::function<Result<std::string>(Disk&)> work) {
     return worker_.run<std::string>([this, work = std::move(work)](BlobDirectory& blobs) {
@@ -75,10 +74,7 @@ class ProgramFiles::Disk {
     for (const auto& [name, blob] : *all) {
       if (!builds.contains(name.substr(names_.size() + 1))) (void)blobs_->unbind(name);
     }
-    auto now = std::chrono::steady_clock::now();
-    if (now < next_collection_) return;
-    next_collection_ = now + std::chrono::hours(1);
-    (void)blobs_->collect({});
+    blobs_->collect_hourly();
   }
 
  private:
@@ -95,7 +91,6 @@ class ProgramFiles::Disk {
 
   std::string names_;
   BlobDirectory* blobs_ = nullptr;
-  std::chrono::steady_clock::time_point next_collection_;
   std::map<std::string, std::string> known_;  // The blob of each build.
   BlobWorker worker_;                         // It is last, because its work uses the other members.
 };
@@ -113,7 +108,8 @@ ProgramFiles::ProgramFiles(HeadState& head, std::string owner)
 ProgramFiles::~ProgramFiles() noexcept(false) = default;
 
 ProgramFiles::Disk& ProgramFiles::disk() {
-  if (!disk_) disk_ = std::make_unique<Disk>(head_.options().cluster_key, owner_);
+  bool is_kept = head_.options().keeps != KeptState::nothing;
+  if (!disk_) disk_ = std::make_unique<Disk>(is_kept ? head_.cluster_id() : "temporary", owner_);
   return *disk_;
 }
 
@@ -173,7 +169,7 @@ kj::Promise<std::string> ProgramFiles::pull(const std::shared_ptr<Upload>& uploa
 void ProgramFiles::retain(JobId job) {
   const JobRecord* record = head_.core().job(job);
   bool has_files = record != nullptr && !record->info.manifest.files.empty();
-  if (head_.options().cluster_key.empty() || !has_files || retained_.contains(job)) return;
+  if (head_.options().keeps == KeptState::nothing || !has_files || retained_.contains(job)) return;
   std::erase_if(retained_, [this](const auto& entry) { return head_.core().job(entry.first) == nullptr; });
   auto done = retain_from(job, 0).catch_([job](kj::Exception&& failure) {
     log(Level::warning,

@@ -43,12 +43,8 @@ static void count_journals(HeadState& head, const std::string& node, wire::Admin
   std::vector<const ActorRecord*> journals = head.core().journals_on(node);
   std::ranges::sort(journals, {}, [](const ActorRecord* actor) { return actor->spec->actor; });
   to.setJournals(journals.size());
-  to.setIsStuck(!journals.empty());
   for (const ActorRecord* actor : journals) {
-    auto destinations = head.core().journal_destinations(*actor);
-    if (destinations) to.setIsStuck(false);
-    std::string problem =
-        destinations ? head.journal_mover().last_failure(actor->spec->actor) : destinations.error().message;
+    std::string problem = head.journal_mover().last_failure(actor->spec->actor);
     if (problem.empty() || to.hasJournalProblem()) continue;
     std::string name = actor->spec->name.empty() ? to_string(actor->spec->actor) : actor->spec->full_name();
     to.setJournalProblem(text(fmt::format("that of {} cannot move: {}", name, problem)));

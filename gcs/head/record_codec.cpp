@@ -17,15 +17,19 @@
 namespace troupe::gcs {
 namespace {
 
+std::string pack(capnp::MessageBuilder& message) {
+  kj::VectorOutputStream out(512);
+  capnp::writePackedMessage(out, message);
+  auto bytes = out.getArray();
+  return std::string(reinterpret_cast<const char*>(bytes.begin()), bytes.size());
+}
+
 template <class Record, class Fill>
 std::string packed(Fill&& fill) {
   capnp::word scratch[128] = {};
   capnp::MallocMessageBuilder message(kj::arrayPtr(scratch, 128));
   fill(message.initRoot<Record>());
-  kj::VectorOutputStream out(512);
-  capnp::writePackedMessage(out, message);
-  auto bytes = out.getArray();
-  return std::string(reinterpret_cast<const char*>(bytes.begin()), bytes.size());
+  return pack(message);
 }
 
 std::string encode_node(const NodeRecord& from) {
@@ -430,6 +434,27 @@ bool journal_in_store(const ActorRecord& actor) {
     return spec && spec->durability && spec->durability->place == Durability::Place::store;
   };
   return is_in_store(actor.spec) || is_in_store(actor.settled_spec());
+}
+
+std::optional<StoredActor> decode_actor(const Entry& entry) {
+  Tables tables;
+  tables[static_cast<std::size_t>(StoreTable::actors)] = {entry};
+  std::vector<StoredActor> found;
+  Batch repairs;
+  read_all<wire::ActorRecord>(StoreTable::actors, tables, read_actor, found, repairs);
+  return found.empty() ? std::nullopt : std::optional(std::move(found.front()));
+}
+
+std::string with_journal_in_store(const std::string& record) {
+  kj::ArrayInputStream in(data_of(record));
+  capnp::PackedMessageReader stored(in);
+  capnp::MallocMessageBuilder message;
+  message.setRoot(stored.getRoot<wire::ActorRecord>());
+  auto actor = message.getRoot<wire::ActorRecord>();
+  actor.setHome("");
+  actor.getSpec().getOptions().getDurability().setPlace(wire::JournalPlace::STORE);
+  actor.getSpec().getOptions().getDurability().setPath("");
+  return pack(message);
 }
 
 Batch encode_all(const ControlStore& core) {

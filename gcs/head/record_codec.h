@@ -18,6 +18,11 @@ inline constexpr const char* kIncompleteJournal = "incomplete";
 // Whether the actor's journal is in the store, or an upgrade is moving it there or from there.
 bool journal_in_store(const ActorRecord& actor);
 
+// These two work on the bytes of an actor's record. The first returns nothing for an invalid one, and the
+// second requires a valid one.
+std::optional<StoredActor> decode_actor(const Entry& entry);
+std::string with_journal_in_store(const std::string& record);
+
 // Moves what cannot be used to the quarantine, for people.
 void quarantine(StoreTable table, const Entry& entry, Batch& repairs);
 

@@ -92,6 +92,7 @@ class SessionServant final : public Guarded<wire::ObservedSession::Server> {
   kj::Promise<void> journalSnapshot(JournalSnapshotContext context) override;
   // durable_servant.cpp
   kj::Promise<void> stateToRestore(StateToRestoreContext context) override;
+  kj::Promise<void> mayRestore(MayRestoreContext context) override;
   // message_servant.cpp
   kj::Promise<void> keptMessages(KeptMessagesContext context) override;
   kj::Promise<void> lostMessages(LostMessagesContext context) override;
@@ -106,7 +107,9 @@ class SessionServant final : public Guarded<wire::ObservedSession::Server> {
  private:
   // Whether this is the process of the actor's current incarnation: an older one writes nothing.
   bool is_current(ActorId actor, std::uint32_t incarnation) const;
-  void refuse_if_replaced() const;
+  // Returns the check for a write to the journal, or an empty function if the incarnation is not current.
+  JournalWrites::IsWanted admit_writer(ActorId actor, std::uint32_t incarnation) const;
+  ServiceRestore& find_restore(ActorId actor) const;
   // Rejected as that, once the store has confirmed this head: the actor ends for it.
   kj::Promise<void> not_current(ActorId actor, std::uint32_t incarnation) const;
   std::vector<NodeId> nodes_of(JobId id) const;
@@ -136,6 +139,7 @@ class AdminServant final : public Guarded<wire::BackupAdmin::Server> {
   kj::Promise<void> actors(ActorsContext context) override;
   kj::Promise<void> kill(KillContext context) override;
   kj::Promise<void> logs(LogsContext context) override;
+  kj::Promise<void> keptFiles(KeptFilesContext context) override;
   kj::Promise<void> shutdown(ShutdownContext context) override;
   kj::Promise<void> leave(LeaveContext context) override;
   kj::Promise<void> fleet(FleetContext context) override;
@@ -153,8 +157,8 @@ class AdminServant final : public Guarded<wire::BackupAdmin::Server> {
   kj::Promise<void> timeline(TimelineContext context) override;
   kj::Promise<void> overview(OverviewContext context) override;
   // durable_servant.cpp
-  kj::Promise<void> exportState(ExportStateContext context) override;
-  kj::Promise<void> restoreState(RestoreStateContext context) override;
+  kj::Promise<void> exportService(ExportServiceContext context) override;
+  kj::Promise<void> restoreService(RestoreServiceContext context) override;
   kj::Promise<void> resume(ResumeContext context) override;
   kj::Promise<void> deleteState(DeleteStateContext context) override;
   kj::Promise<void> settleMessages(SettleMessagesContext context) override;
@@ -197,10 +201,7 @@ class AdminServant final : public Guarded<wire::BackupAdmin::Server> {
  private:
   const ActorRecord& find_actor(const std::string& target, Access needed, bool may_have_ended = false) const;
   const ActorRecord& find_durable_actor(capnp::Text::Reader target) const;
-  kj::Promise<void> wait_for_start(capnp::Text::Reader target);
-  wire::JobClient::Client running_worker(
-      capnp::Text::Reader target);  // Throws if the durable actor has none.
-  kj::Promise<void> export_running(ExportStateContext context);
+  void admit_recreated_child(ActorSpec& spec) const;
   void view_job_for_caller(JobId id, wire::JobView::Builder to) const;
   void list_programs(const std::vector<ProgramView>& programs,
                      wire::JobsAdmin::ListJobsResults::Builder to) const;

@@ -1,6 +1,7 @@
 // The checks of ownership for the requests of drivers and workers.
 #include <fmt/core.h>
 
+#include "core/cluster/shared_service.h"
 #include "core/control/kj_error.h"
 #include "core/os/process.h"
 #include "gcs/access/queue_access.h"
@@ -28,6 +29,17 @@ Cause SessionServant::admit_actor(ActorSpec& spec) const {
   spec.user = caller().user;
   spec.queue.clear();
   const ControlStore& core = head().core();
+  const JobRecord* job = core.job(job_);
+  bool outlives_program = spec.durability && (spec.detached || !spec.name.empty()) && job != nullptr &&
+                          !is_shared_service(job->info.environment);
+  if (const std::string& why = head().options().durable_refusal; outlives_program && !why.empty()) {
+    return std::make_shared<Error>(
+        ErrorKind::infeasible,
+        fmt::format(
+            "this temporary cluster cannot keep the state of the durable actor {}, because {}; programs can "
+            "share durable actors on a cluster that `troupe head` and `troupe node` have started",
+            spec.name.empty() ? spec.class_name : spec.name, why));
+  }
   if (caller().has_cluster_token() && !core.queues()) return nullptr;
   const GangRecord* gang = core.gang(spec.seat.gang);
   // Another user's gang may get this ID later.

@@ -21,6 +21,11 @@ FaultPoint crash_before_write("head.crash.before_write"), crash_after_write("hea
 
 Error fault(const char* what) { return Error(ErrorKind::unavailable, std::string("a fault point ") + what); }
 
+bool has_stored_journal(const ControlStore& core, ActorId id) {
+  const ActorRecord* actor = core.actor(id);
+  return actor != nullptr && !actor->is_deleted() && journal_in_store(*actor);
+}
+
 }  // namespace
 
 Turns::Turns(HeadState& head, ControlStore& core, Store& store) : head_(head), core_(core), store_(store) {
@@ -84,10 +89,9 @@ Batch Turns::encode_changes(const std::vector<Key>& keys) {
     if (table != Table::actors) continue;
     // A durable actor's journal is deleted with the actor, even if its record was already removed, and
     // when it has moved elsewhere.
-    const ActorRecord* actor = core_.actor({id});
-    bool dead = actor == nullptr || actor->is_deleted() || !journal_in_store(*actor);
-    if (actor != nullptr && journal_in_store(*actor)) journals_.insert({id});
-    if (dead && journals_.count({id}) != 0)
+    if (has_stored_journal(core_, {id}))
+      journals_.insert({id});
+    else if (journals_.contains({id}))
       batch.push_back({StoreTable::journals, std::to_string(id) + "/", std::nullopt});
   }
   return batch;
@@ -103,9 +107,9 @@ void Turns::written(Turn turn, const std::vector<Key>& keys, const Result<void>&
     return;
   }
   for (const auto& [table, id] : keys) {
-    // If the record was removed in the meantime, the next batch deletes the journal.
-    if (table == Table::actors && core_.actor({id}) == nullptr && dirty_.count({table, id}) == 0)
-      journals_.erase({id});
+    // If the record has changed in the meantime, the next batch decides about the journal.
+    if (table != Table::actors || dirty_.contains({table, id}) || has_stored_journal(core_, {id})) continue;
+    if (journals_.erase({id}) > 0) head_.journal_blobs().release_all_but({id}, {});
   }
   writing_ = false;
   head_.tell_groups();
@@ -170,12 +174,12 @@ bool Turns::sure() const {
 kj::Promise<void> Turns::watch_ownership() {
   return after_period(head_.timer(), head_.options().ownership_check).then([this] {
     if (!writing_) {
-      store_.write({},
-                   [this, alive = head_.weak_from_this(), sent = head_.timer().now()](Result<void> result) {
-                     if (alive.expired() || head_.closed()) return;
-                     if (result) confirmed_ = std::max(confirmed_, sent);
-                     head_.end().if_fenced(result);
-                   });
+      store_.write(
+          {}, [this, alive = head_.weak_from_this(), sent = head_.timer().now()](const Result<void>& result) {
+            if (alive.expired() || head_.closed()) return;
+            if (result) confirmed_ = std::max(confirmed_, sent);
+            head_.end().if_fenced(result);
+          });
     }
     return watch_ownership();
   });

@@ -54,7 +54,7 @@ class Turns {
   std::set<Key> dirty_;
   std::deque<Action> waiting_;  // The actions that wait for a batch, in order.
   std::size_t waiting_replies_ = 0;
-  std::set<ActorId> journals_;  // The stored journals of actors that have a record, or had one at last write.
+  std::set<ActorId> journals_;                             // The actors that may have a journal in the store.
   kj::TimePoint confirmed_ = kj::origin<kj::TimePoint>();  // When the last confirmed write was sent.
 };
 

@@ -10,6 +10,7 @@
 #include <fstream>
 
 #include "core/config/home.h"
+#include "core/config/written_files.h"
 #include "core/control/kj_error.h"
 #include "core/os/child_process.h"
 #include "core/os/fd.h"
@@ -45,6 +46,15 @@ std::string exit_message(const std::string& path) {
   return previous.empty() ? last : previous + " | " + last;
 }
 
+// A node that was killed may have left the only copy of a journal.
+bool has_journals(const fs::path& directory) {
+  std::error_code failed;
+  for (fs::recursive_directory_iterator at(directory / "journals", failed), end; !failed && at != end;
+       at.increment(failed))
+    if (at->path().filename() == "journal") return true;
+  return false;
+}
+
 // A node that has just started has not locked its directory yet.
 void remove_old_directories(const std::string& directory, const auto& children) {
   std::vector<std::pair<fs::file_time_type, fs::path>> ended;
@@ -55,7 +65,9 @@ void remove_old_directories(const std::string& directory, const auto& children) 
       ended.emplace_back(at->last_write_time(gone), at->path());
   }
   std::sort(ended.rbegin(), ended.rend());
-  for (std::size_t i = kOldDirectories; i < ended.size(); ++i) fs::remove_all(ended[i].second, bad);
+  for (std::size_t i = kOldDirectories; i < ended.size(); ++i)
+    if (!has_journals(ended[i].second) && keep_written_files_below(ended[i].second))
+      fs::remove_all(ended[i].second, bad);
 }
 
 }  // namespace

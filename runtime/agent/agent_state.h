@@ -14,6 +14,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "core/control/directory_transfer.h"
 #include "core/os/affinity.h"
 #include "runtime/agent/cpu_slots.h"
 #include "runtime/agent/event_queue.h"
@@ -58,7 +59,8 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
   void start_job(JobDescription job);
   kj::Promise<std::optional<Error>> check_program(std::uint64_t job);  // See Job::check_program().
   JournalTransfer& journal_transfer() { return journal_transfer_; }
-  // These four are in agent_users.cpp.
+  // These five are in agent_users.cpp.
+  kj::Promise<std::vector<KeptDirectory>> kept_files(wire::Owner::Reader owner, bool is_leaving);
   JournalTransfer::Location locate_journal(wire::JournalOnNode::Reader journal);  // Throws kj::Exception.
   void set_owner(JobDescription& job, wire::Owner::Reader owner) const;
   bool runs_job_with(const std::string& claim) const;
@@ -151,6 +153,7 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
   JournalKeeper journals_;
   std::map<std::string, JournalKeeper> user_journals_;  // By directory.
   JournalTransfer journal_transfer_;
+  std::shared_ptr<Background> file_thread_;  // It starts at the first request for kept files.
   CpuSlots cpus_{own_cpus()};
   EventQueue events_;
   MemoryMonitor memory_;

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "core/config/kept_files.h"
+#include "core/config/written_files.h"
 #include "core/control/kj_error.h"
 #include "runtime/agent/agent_state.h"
 #include "runtime/agent/gpu_devices.h"
@@ -52,11 +54,33 @@ void AgentState::keep_journals_of(const JobOwner& owner) {
 
 JournalTransfer::Location AgentState::locate_journal(wire::JournalOnNode::Reader journal) {
   JournalOwner of{journal.getOf().getActor(), journal.getKey(), journal.getOf().getIncarnation()};
-  if (journal.getOwner().getUser().size() == 0) return {journals_.folder(), of, std::nullopt};
+  std::string shared = journal.getSharedDirectory();
+  if (journal.getOwner().getUser().size() == 0)
+    return {shared.empty() ? journals_.folder() : shared, of, std::nullopt};
   auto owner = prepare_job_owner(journal.getOwner(), options_.token, users_directory());
   if (!owner) kj::throwFatalException(kj_exception(owner.error()));
   keep_journals_of(*owner);
-  return {journals_of(*owner), of, owner->account};
+  return {shared.empty() ? journals_of(*owner) : shared, of, owner->account};
+}
+
+kj::Promise<std::vector<KeptDirectory>> AgentState::kept_files(wire::Owner::Reader owner, bool is_leaving) {
+  auto found = owner.getUser().size() > 0 ? find_job_owner(owner, users_directory()) : JobOwner();
+  if (!found) return std::vector<KeptDirectory>();  // Without an account, the user has run nothing here.
+  auto parent = kept_files_directory(found->directory);
+  if (!parent) return kj_exception(parent.error());
+  if (!file_thread_) file_thread_ = std::make_shared<Background>();
+  std::string scratch = (found->user.empty() ? options_.state : found->directory) + "/scratch";
+  auto settled = file_thread_->run<Result<void>>([scratch, user = *found, is_leaving] {
+    retire_abandoned_directories();
+    UploadScratch::wait_for_retirements();
+    FileAccessAs as_owner(user.account);
+    return is_leaving ? keep_written_files_below(scratch, user.directory) : Result<void>();
+  });
+  return settled.then([thread = file_thread_, parent = *parent, node = name_, account = found->account](
+                          const Result<void>& outcome) -> kj::Promise<std::vector<KeptDirectory>> {
+    if (!outcome) return kj_exception(outcome.error());
+    return serve_directories(thread, parent, node, account);
+  });
 }
 
 void AgentState::start_as_owner(const JobOwner& owner, WorkerStart& start) const {

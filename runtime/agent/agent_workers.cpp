@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "core/base/log.h"
+#include "core/cluster/shared_service.h"
 #include "core/control/kj_error.h"
 #include "core/os/affinity.h"
 #include "core/os/process.h"
@@ -106,9 +107,8 @@ void AgentState::ask_again(const char* what, kj::Function<void()> ask) {
 WorkerProcess& AgentState::worker_for(wire::Placement::Reader placement, Job& job) {
   auto& worker = workers_[placement.getProcess()];
   auto spec = placement.getSpec();
-  // The name identifies Troupe's own detached actors, because the stored specs of every release have it.
-  bool is_service = spec.getClassName().startsWith("troupe::serve::");
-  bool shared = spec.getOptions().getShared() || spec.getOptions().hasDurability() || is_service;
+  bool shared = spec.getOptions().getShared() || spec.getOptions().hasDurability() ||
+                is_shared_service(job.description().environment);
   if (worker) {
     worker->shared &= shared;
     worker->is_durable |= spec.getOptions().hasDurability();
@@ -124,7 +124,6 @@ WorkerProcess& AgentState::worker_for(wire::Placement::Reader placement, Job& jo
       [this](WorkerProcess& from, const WorkerProcess::Line& line) { this->line(from, line); },
       [this](WorkerProcess& gone, const Error& how) { worker_ended(gone, how); });
   worker->shared = shared;
-  worker->is_service = is_service;
   worker->limits_memory = find_variable(job.description().environment, "TROUPE_LIMIT_MEMORY") != "0";
   worker->is_durable = spec.getOptions().hasDurability();
   worker->threads = spec.getOptions().getThreads();

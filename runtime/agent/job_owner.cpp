@@ -37,28 +37,33 @@ Result<void> make_account_directory(const std::string& users, const std::string&
 
 }  // namespace
 
-Result<JobOwner> prepare_job_owner(wire::Owner::Reader owner, const Token& cluster,
-                                   const std::string& users_directory) {
-  JobOwner prepared{owner.getUser(), owner.getClaim()};
-  std::optional<Claim> claim = Claim::parse(prepared.claim);
-  if (!claim || claim->kind != Claim::Kind::job || claim->user != prepared.user)
-    return Error(ErrorKind::invalid_argument, "the head has sent an invalid owner for the job");
-  prepared.token = cluster.derive(prepared.claim).text();
-  if (::geteuid() != 0) {
-    prepared.directory = users_directory + "/" + prepared.user;
-    if (auto made = make_private_directory(prepared.directory); !made) return made.error();
-    return prepared;
-  }
+Result<JobOwner> find_job_owner(wire::Owner::Reader owner, const std::string& users_directory) {
+  JobOwner found{owner.getUser()};
+  found.directory = users_directory + "/" + found.user;
+  if (::geteuid() != 0) return found;
   auto account = find_account(owner.getAccount());
   if (!account)
     return Error(ErrorKind::invalid_argument, fmt::format("{}; an administrator must create it on the node, "
                                                           "or run `troupe user update {} --account ACCOUNT`",
-                                                          account.error().message, prepared.user));
-  prepared.account = *account;
-  prepared.directory = fmt::format("{}/{}", users_directory, account->uid);
-  if (auto made = make_account_directory(users_directory, prepared.directory, *account); !made)
-    return made.error();
-  return prepared;
+                                                          account.error().message, found.user));
+  found.account = *account;
+  found.directory = fmt::format("{}/{}", users_directory, account->uid);
+  return found;
+}
+
+Result<JobOwner> prepare_job_owner(wire::Owner::Reader owner, const Token& cluster,
+                                   const std::string& users_directory) {
+  std::optional<Claim> claim = Claim::parse(owner.getClaim().cStr());
+  if (!claim || claim->kind != Claim::Kind::job || claim->user != owner.getUser().cStr())
+    return Error(ErrorKind::invalid_argument, "the head has sent an invalid owner for the job");
+  auto prepared = find_job_owner(owner, users_directory);
+  if (!prepared) return prepared;
+  prepared->claim = owner.getClaim();
+  prepared->token = cluster.derive(prepared->claim).text();
+  auto made = prepared->account
+                  ? make_account_directory(users_directory, prepared->directory, *prepared->account)
+                  : make_private_directory(prepared->directory);
+  return made ? prepared : made.error();
 }
 
 std::string describe_isolation_problem() {

@@ -22,6 +22,8 @@ struct JobOwner {
   std::string directory;
 };
 
+// Returns only the user, the account and the directory, which may not exist.
+Result<JobOwner> find_job_owner(wire::Owner::Reader owner, const std::string& users_directory);
 // Creates the owner's directory in `users_directory`. Fails if this node lacks the Unix account.
 Result<JobOwner> prepare_job_owner(wire::Owner::Reader owner, const Token& cluster,
                                    const std::string& users_directory);

@@ -8,6 +8,7 @@
 
 #include "core/blobs/upload_name.h"
 #include "core/cluster/release.h"
+#include "core/config/kept_files.h"
 #include "core/control/kj_error.h"
 #include "core/os/process.h"
 #include "core/programs/python_interpreters.h"
@@ -29,7 +30,7 @@ std::vector<std::string> Job::environment() const {
                                   kLauncherVariable,   "TROUPE_TOKEN",     "TROUPE_HEAD",
                                   kUploadNameVariable, "TROUPE_ANCESTORS", "TROUPE_DRIVER_ARGUMENTS"};
   std::vector<std::string> environment;
-  bool is_service = find_variable(description_.environment, kAttributesVariable) == "";
+  bool is_service = is_shared_service(description_.environment);
   if (description_.owner) {
     // The agent's environment may hold the operator's secrets.
     environment = description_.environment;
@@ -59,6 +60,10 @@ std::vector<std::string> Job::environment() const {
   static const std::string libraries =
       std::filesystem::path(own_executable()).parent_path() / "../lib/troupe";
   replace_variable(environment, "TROUPE_NODE_LIBRARIES", libraries);
+  // The node must find the files that a service keeps.
+  if (auto kept = kept_files_directory(description_.owner ? description_.owner->directory : "");
+      is_service && kept)
+    replace_variable(environment, kKeptFilesVariable, *kept);
   inherit_machine_variables(environment);
   set_tls_variables(environment);
   return environment;
@@ -92,7 +97,7 @@ std::string Job::working_directory() {
 // This runs before each zygote starts, because the installed files may have changed since the last one.
 void Job::prepare_program() {
   if (description_.refusal) return refuse_waiting(*description_.refusal);
-  if (std::ranges::any_of(waiting_, [](const auto& worker) { return worker->is_service; })) {
+  if (is_shared_service(description_.environment)) {
     description_.executable = hooks_.launcher;
     description_.manifest = {};
     program_ = {};

@@ -18,7 +18,7 @@ constexpr auto kReportEnvironmentAfter = 5 * kj::SECONDS;
 
 void Job::prepare_environment() {
   // A shared service inherits nothing from the program that happened to start it.
-  if (find_variable(description_.environment, kAttributesVariable) == "") {
+  if (is_shared_service(description_.environment)) {
     for (const char* name : kDescriptionVariables) erase_variable(description_.environment, name);
   }
   // A node that runs in the job's container starts the workers directly.

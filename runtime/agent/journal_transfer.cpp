@@ -2,8 +2,8 @@
 
 #include "core/config/home.h"
 #include "core/control/kj_error.h"
+#include "core/control/state_transfer.h"
 #include "runtime/durable/journal_file.h"
-#include "runtime/process/state_transfer.h"
 
 namespace troupe {
 namespace {
@@ -50,7 +50,6 @@ auto run_as_owner(Background& thread, const JournalTransfer::Location& location,
   using Outcome = std::invoke_result_t<Work, std::string>;
   auto outcome = thread.run<Outcome>([location, work = std::move(work)]() -> Outcome {
     FileAccessAs as_owner(location.account);
-    if (auto made = make_private_directory(location.parent); !made) return made.error();
     return work(location.parent + "/" + journal_name(location.owner));
   });
   return outcome.then([](Outcome&& result) {
@@ -87,8 +86,9 @@ kj::Promise<void> JournalTransfer::store(const Location& location, wire::Journal
       })
       .then([thread = thread(), journal, location](Bytes&& blocks) {
         journal->blocks = std::move(blocks);
-        auto work = [journal, owner = location.owner](const std::string& directory) {
-          return store_moved_journal(directory, owner, *journal);
+        auto work = [journal, location](const std::string& directory) {
+          auto made = make_private_directory(location.parent);
+          return made ? store_moved_journal(directory, location.owner, *journal) : made;
         };
         return run_as_owner(*thread, location, work).ignoreResult();
       });

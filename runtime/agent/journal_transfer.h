@@ -1,4 +1,4 @@
-// Reads, stores and removes the journals that a drain moves between nodes (Agent.readJournal and the next
+// Reads, stores and removes the journals that the head moves or backs up (Agent.readJournal and the next
 // two).
 //
 // Owner: AgentState. Thread: the control thread; the files are used on a thread of its own, with the rights

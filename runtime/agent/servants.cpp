@@ -128,6 +128,16 @@ kj::Promise<void> AgentServant::dropJournal(DropJournalContext context) {
   return state->journal_transfer().drop(state->locate_journal(context.getParams().getJournal()));
 }
 
+kj::Promise<void> AgentServant::keptFiles(KeptFilesContext context) {
+  auto params = context.getParams();
+  return locked(state_)
+      ->kept_files(params.getOwner(), params.getIsLeaving())
+      .then([context](std::vector<KeptDirectory>&& kept) mutable {
+        write_kept_directories(context.getResults().initDirectories(static_cast<unsigned>(kept.size())),
+                               kept);
+      });
+}
+
 kj::Promise<void> AgentServant::runTask(RunTaskContext context) {
   return locked(state_)->in_order(head_, [this, context]() mutable {
     tasks_of(state_).run(context.getParams().getTask());

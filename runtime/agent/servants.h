@@ -32,6 +32,7 @@ class AgentServant final : public wire::TaskAgent::Server {
   kj::Promise<void> readJournal(ReadJournalContext context) override;
   kj::Promise<void> storeJournal(StoreJournalContext context) override;
   kj::Promise<void> dropJournal(DropJournalContext context) override;
+  kj::Promise<void> keptFiles(KeptFilesContext context) override;
   kj::Promise<void> runTask(RunTaskContext context) override;
   kj::Promise<void> stopTask(StopTaskContext context) override;
   kj::Promise<void> changeTask(ChangeTaskContext context) override;

@@ -4,7 +4,6 @@
 
 #include <chrono>
 #include <condition_variable>
-#include <filesystem>
 #include <mutex>
 #include <system_error>
 #include <utility>
@@ -20,7 +19,8 @@ namespace {
 // Delays the exit of the process until no thread is moving files.
 class Retirements {
  public:
-  ~Retirements() {
+  ~Retirements() { wait(); }
+  void wait() {
     std::unique_lock lock(mutex_);
     has_changed_.wait(lock, [this] { return count_ == 0; });
   }
@@ -36,6 +36,11 @@ class Retirements {
   int count_ = 0;
 };
 
+Retirements& retirements() {
+  static Retirements instance;
+  return instance;
+}
+
 void retire_scratch(const std::string& path, const std::string& owner_directory) {
   auto kept = keep_written_files(path, "program", owner_directory);
   if (!kept) return log(Level::error, fmt::format("leaving {} in place: {}", path, kept.error().message));
@@ -45,20 +50,6 @@ void retire_scratch(const std::string& path, const std::string& owner_directory)
 
 }  // namespace
 
-bool rescue_written_files(const std::string& state_directory) {
-  bool has_all = true;
-  std::error_code error;
-  for (std::filesystem::directory_iterator at(state_directory + "/scratch", error), end; !error && at != end;
-       at.increment(error)) {
-    if (!at->path().filename().native().contains("-upload-")) continue;
-    auto kept = keep_written_files(at->path(), "program", "");
-    has_all = has_all && kept;
-    if (!kept || !kept->empty())
-      log(Level::warning, "a node has ended during a program, and " + (kept ? *kept : kept.error().message));
-  }
-  return has_all;
-}
-
 // Clusters that share a machine number their jobs alike, and a job may return before its copy is removed.
 UploadScratch::UploadScratch(const std::string& prefix, std::optional<Account> account,
                              std::string owner_directory)
@@ -67,13 +58,14 @@ UploadScratch::UploadScratch(const std::string& prefix, std::optional<Account> a
       account_(std::move(account)),
       owner_directory_(std::move(owner_directory)) {}
 
+void UploadScratch::wait_for_retirements() { retirements().wait(); }
+
 UploadScratch::~UploadScratch() {
-  static Retirements retirements;
-  retirements.add(1);
+  retirements().add(1);
   auto remove = [path = path_, account = account_, owner_directory = owner_directory_] {
     FileAccessAs as_owner(account);
     retire_scratch(path, owner_directory);
-    retirements.add(-1);
+    retirements().add(-1);
   };
   try {
     thread_without_signals(remove).detach();

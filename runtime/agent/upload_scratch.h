@@ -10,10 +10,6 @@
 
 namespace troupe {
 
-// Keeps the written files of the copies that a node has left in its state directory. Returns whether that
-// directory may be removed now.
-bool rescue_written_files(const std::string& state_directory);
-
 class UploadScratch {
  public:
   // Chooses an unused path that begins with `prefix`, and does not create it.
@@ -23,6 +19,8 @@ class UploadScratch {
   UploadScratch(const UploadScratch&) = delete;
 
   const std::string& path() const { return path_; }
+  // Blocks until no destructor's thread is moving files. Any thread may call it.
+  static void wait_for_retirements();
 
  private:
   std::string path_;

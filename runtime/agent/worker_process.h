@@ -53,7 +53,6 @@ class WorkerProcess : public std::enable_shared_from_this<WorkerProcess> {
   int threads = 0;                     // It applies if cpu_units is 0.
   std::vector<int> cpus;               // that it is pinned to; empty: it is not
   std::vector<std::string> variables;  // Of its actor, in addition to those of the job.
-  bool is_service = false;             // Its actor is Troupe's own, and runs the node's build.
   bool is_durable = false;             // One of its actors is.
   bool shared = true;                  // the classes of all its actors are: it may be of another build
   bool is_refused = false;             // It was not started, because this node cannot run the job's program.

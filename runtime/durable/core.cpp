@@ -76,11 +76,6 @@ void DurableCore::remember(std::uint64_t id, std::uint64_t sequence, RememberedP
 
 std::optional<Error> DurableCore::refusal(std::size_t args, std::uint16_t method) const {
   if (stall_) return stall_;
-  bool stored = plan_.place == Durability::Place::store;
-  if (stored && args > kMostStoredBlock / 2) {
-    return Error(ErrorKind::invalid_argument,
-                 fmt::format("arguments of {} bytes are too large for a journal in the store", args));
-  }
   if (remembered_bytes_ > kMostRemembered) {
     return Error(ErrorKind::overloaded,
                  fmt::format("{} bytes of replies are waiting to be acknowledged by their callers",
@@ -99,8 +94,7 @@ std::optional<Error> DurableCore::refusal(std::size_t args, std::uint16_t method
 }
 
 bool DurableCore::is_congested(std::size_t args) const {
-  bool stored = plan_.place == Durability::Place::store;
-  return !open_.empty() && open_.size() + args > (stored ? kMostStoredBlock : kMostUnwritten);
+  return !open_.empty() && open_.size() + args > kMostUnwritten;
 }
 
 bool DurableCore::may_shrink(std::int64_t now_ms) const {
@@ -187,7 +181,11 @@ bool DurableCore::snapshot_due(std::int64_t now_ms) const {
   if (plan_.snapshot_ms != 0 && now_ms - snapshot_time_ >= static_cast<std::int64_t>(plan_.snapshot_ms)) {
     return true;
   }
-  return plan_.snapshot_bytes != 0 && journal_bytes_ + open_.size() >= plan_.snapshot_bytes;
+  const std::size_t size = journal_bytes_ + open_.size();
+  if (plan_.snapshot_bytes != 0 && size >= plan_.snapshot_bytes) return true;
+  // The store has its records in memory, but a snapshot that is larger than them would save nothing.
+  constexpr std::size_t kStoredBytes = 4 << 20;
+  return plan_.place == Durability::Place::store && size >= std::max(kStoredBytes, snapshot_size_);
 }
 
 void DurableCore::snapshot(std::span<const std::byte> state, std::int64_t now_ms,
@@ -199,6 +197,7 @@ void DurableCore::snapshot(std::span<const std::byte> state, std::int64_t now_ms
     sealed_ = Append{open_.finish(first), last_};
   }
   waiting_ = Snapshot{image(state, trailer), last_};
+  snapshot_size_ = waiting_->image.size();
 }
 
 // ---- recovery ----
@@ -240,6 +239,7 @@ Result<std::span<const std::byte>> DurableCore::restore(std::span<const std::byt
   auto state = in.bytes();
   if (!in.good()) return Error(ErrorKind::internal, "the actor's snapshot is inconsistent");
   last_ = durable_ = at;
+  snapshot_size_ = image.size();
   return state;
 }
 

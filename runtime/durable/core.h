@@ -35,7 +35,7 @@ class DurableCore {
  public:
   static constexpr std::size_t kMostCallers = 4096;           // the one silent longest is forgotten
   static constexpr std::size_t kMostRemembered = 256u << 20;  // bytes of answers
-  static constexpr std::size_t kMostUnwritten = 256u << 20;   // bytes of the open block, in files
+  static constexpr std::size_t kMostUnwritten = 256u << 20;   // bytes of the open block
 
   explicit DurableCore(Durability plan) : plan_(std::move(plan)) {}
 
@@ -140,7 +140,7 @@ class DurableCore {
   std::uint64_t unsaved_calls_ = 0;                              // Since the last attempt at a snapshot.
   std::unordered_map<std::uint16_t, std::size_t> reserve_used_;  // By method.
   std::int64_t snapshot_time_ = 0;
-  std::size_t journal_bytes_ = 0, retry_above_ = 0;
+  std::size_t journal_bytes_ = 0, retry_above_ = 0, snapshot_size_ = 0;
 };
 
 }  // namespace troupe

@@ -65,7 +65,7 @@ bool DurableActor::may_start(Invocation& call) {
   bool awaits_ticks = !core_.is_stalled() && (awaits_snapshot_ || (has_unsaved_ticks_ && is_method));
   if (&call == unfinished_)
     is_gated_ = is_trial_ || !is_announced(call);
-  else if (is_trial_ || is_handing_over_ || awaits_ticks)
+  else if (is_trial_ || is_handing_over_ || pauses_ > 0 || awaits_ticks)
     is_gated_ = true;
   else
     is_gated_ = !core_.is_stalled() && !(has_room_for(call) && is_announced(call));

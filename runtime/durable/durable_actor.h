@@ -52,7 +52,9 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
   // With `next_journal`, the state continues there, and the recovered journal is left unchanged.
   Result<void> recover(const Recovered& from, const std::optional<Recovery>& recovery = Recovery(),
                        std::shared_ptr<Journal> next_journal = nullptr);
+  // Loads the state. The journal is unchanged until commit_restore().
   Result<void> restore(std::span<const std::byte> state_file, const Recovery& recovery);
+  void commit_restore(const Done& done) { save_snapshot_then(done); }
   void when_recovered(Done done);  // Waits until the recovery's changes to the journal are durable.
   bool has_ended() const { return ended_; }
   bool replaying() const { return replaying_; }
@@ -66,6 +68,9 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
   void request_snapshot() { core_.request_snapshot(); }
   // Stops serving and takes a snapshot. It serves again after a failure, or if it is not ended soon.
   void hand_over(Done done);
+  // Starts no call until each pause has had its resume(). `done` is called when no method runs.
+  void pause(Done done);
+  void resume();
   void export_state(Exported done);  // See state_file.h.
   void serve();                      // Ends the pause of a trial or a hand-over.
   // Starts no more calls. A method that is waiting is abandoned, because what it waits for may be ending too.
@@ -226,6 +231,7 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
   std::uint64_t opened_ = 0;  // time stamp counter at the open block's first record
   bool names_due_ = true;     // the journal has yet to tell what this build's numbers mean
   bool is_trial_ = false, is_handing_over_ = false;
+  int pauses_ = 0;
   bool is_gated_ = false;  // may_start() has held a call back.
   bool replaying_ = false;
   bool ended_ = false;

@@ -308,7 +308,7 @@ Result<void> DurableActor::restore(std::span<const std::byte> state_file, const 
         "can restore it; export it again when they have been delivered");
   }
   core_.forget_processes();
-  return save_snapshot();
+  return {};
 }
 
 void DurableActor::when_recovered(Done done) {

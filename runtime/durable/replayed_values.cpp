@@ -1,6 +1,7 @@
 // The clock, the random numbers and the spawns of a durable actor, which give the same results in a replay.
 #include <random>
 
+#include "core/cluster/child_key.h"
 #include "core/telemetry/spans.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/invocation.h"
@@ -51,19 +52,9 @@ std::uint64_t DurableActor::random() {
 
 std::optional<std::uint64_t> DurableActor::key_for_child(const std::string& description) {
   if (!construction_ && !is_journaled_call()) return std::nullopt;
-  ImageWriter origin;
-  origin.number(core_.plan().key);
-  origin.number(cell_->identity().id.value);
-  origin.text(description);
-  if (construction_) {
-    origin.text(key());
-    origin.number(construction_->spawns[{key(), description}]++);
-  } else {
-    origin.number(running_->once->number.caller);
-    origin.number(running_->once->number.sequence);
-    origin.number(values_.spawns++);
-  }
-  return checksum(origin.take());
+  const ChildOrigin origin{core_.plan().key, cell_->identity().id, description};
+  if (construction_) return origin.key_in_constructor(key(), construction_->spawns[{key(), description}]++);
+  return origin.key_in_call(running_->once->number.caller, running_->once->number.sequence, values_.spawns++);
 }
 
 std::optional<std::uint64_t> DurableActor::recall_spawn() {

@@ -207,6 +207,16 @@ void DurableActor::hand_over(Done done) {
   });
 }
 
+void DurableActor::pause(Done done) {
+  ++pauses_;
+  when_idle(std::move(done));
+}
+
+void DurableActor::resume() {
+  --pauses_;
+  wake_if_gated();
+}
+
 void DurableActor::serve() {
   bool was_trial = std::exchange(is_trial_, false);
   is_handing_over_ = is_stopping_;

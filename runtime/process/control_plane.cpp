@@ -8,6 +8,7 @@
 #include "core/base/log.h"
 #include "core/control/background.h"
 #include "core/control/kj_error.h"
+#include "core/control/state_transfer.h"
 #include "core/control/waits_wire.h"
 #include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
@@ -15,7 +16,6 @@
 #include "runtime/process/own_program.h"
 #include "runtime/process/pending_messages.h"
 #include "runtime/process/preemption_warning.h"
-#include "runtime/process/state_transfer.h"
 #include "runtime/process/wire_types.h"
 #include "runtime/process/worker_servant.h"
 #include "runtime/waits/wait_inspector.h"
@@ -79,7 +79,10 @@ class ControlPlane::Client final : public wire::JobClient::Server {
   }
   kj::Promise<void> handOver(HandOverContext context) override {
     auto of = context.getParams().getOf();
-    return host().hand_over({of.getActor()}, of.getIncarnation());
+    if (!context.getParams().hasPause()) return host().hand_over({of.getActor()}, of.getIncarnation());
+    context.getResults().setKeepsPause(true);
+    return host().pause({of.getActor()}, of.getIncarnation(),
+                        context.getParams().getPause().endedRequest().send().ignoreResult());
   }
   kj::Promise<void> exportState(ExportStateContext context) override {
     auto of = context.getParams().getOf();

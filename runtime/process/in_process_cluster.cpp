@@ -315,6 +315,8 @@ Result<std::uint64_t> InProcessCluster::spawn(wire::ActorSpec::Reader spec) {
   if (actors_.count(id) > 0) return id;
   auto actor = std::make_unique<Actor>();
   actor->spec.setRoot(spec);
+  if (options.getDurability().getIsPlaceDefault())  // There is no store.
+    actor->spec.getRoot<wire::ActorSpec>().getOptions().getDurability().setPlace(wire::JournalPlace::NODE);
   actor->resources = read_resources(options.getResources());
   actor->restarts_left = options.getMaxRestarts();
   if (std::string node = options.getNode().cStr(); !node.empty() && node != kName) {

@@ -102,8 +102,8 @@ Result<std::unique_ptr<OwnCluster>> OwnCluster::launch(const std::vector<std::st
   return cluster;
 }
 
-Result<std::unique_ptr<OwnCluster>> OwnCluster::start() {
-  auto cluster = launch();
+Result<std::unique_ptr<OwnCluster>> OwnCluster::start(bool has_durable_classes) {
+  auto cluster = has_durable_classes ? launch() : launch({kWithoutDurableState});
   if (!cluster) return cluster;
   (*cluster)->make_current();
   std::fprintf(stderr,

@@ -17,6 +17,9 @@ std::optional<std::string> find_troupe_command();
 
 class OwnCluster {
  public:
+  // With this option, the cluster leaves the durable state of this machine to the programs that need it.
+  static constexpr const char* kWithoutDurableState = "--no-durable";
+
   // Returns whether no cluster is configured and this user has none. A head that has exited may be about to
   // be replaced, so its cluster still counts unless it is from before the last boot.
   static bool is_needed();
@@ -27,7 +30,7 @@ class OwnCluster {
   // Starts a cluster with these options of `troupe local`. Fails with not_found without a `troupe` command.
   static Result<std::unique_ptr<OwnCluster>> launch(const std::vector<std::string>& options = {});
   // Launches a cluster for a Runtime, prints a message to standard error, and calls make_current().
-  static Result<std::unique_ptr<OwnCluster>> start();
+  static Result<std::unique_ptr<OwnCluster>> start(bool has_durable_classes);
   ~OwnCluster();  // Waits until the cluster has shut down.
   OwnCluster(const OwnCluster&) = delete;
   OwnCluster& operator=(const OwnCluster&) = delete;

@@ -277,7 +277,7 @@ Result<std::unique_ptr<Process>> Process::start_driver(const std::string& head, 
   allow_many_open_files();
   std::unique_ptr<OwnCluster> own;
   if (head.empty() && options.own_cluster && OwnCluster::is_needed()) {
-    auto started = OwnCluster::start();
+    auto started = OwnCluster::start(options.has_durable_classes);
     if (!started) return started.error();
     own = std::move(*started);
   }
@@ -307,7 +307,7 @@ Result<std::unique_ptr<Process>> Process::start_driver(const std::string& head, 
     // It has waited for a head that may have been about to come back.
     bool alone = head.empty() && options.own_cluster && !own && result.error().kind == ErrorKind::unavailable;
     if (!alone || !OwnCluster::is_needed_after_all()) return result.error();
-    auto made = OwnCluster::start();
+    auto made = OwnCluster::start(options.has_durable_classes);
     if (!made) return made.error();
     ProcessOptions inside = options;
     inside.own_cluster = false;

@@ -85,6 +85,7 @@ using Answer = std::function<void(Result<T>)>;
 struct ProcessOptions {
   std::chrono::microseconds poll = PollingPolicy::kDefaultBudget;
   bool own_cluster = true;           // a driver starts one where there is none
+  bool has_durable_classes = false;  // Its own cluster needs the durable state of earlier runs.
   bool in_process = false;           // a driver is all of its cluster
   bool worker_exit_handlers = true;  // RuntimeOptions describes it.
 };

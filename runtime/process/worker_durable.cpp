@@ -2,10 +2,10 @@
 #include <fmt/core.h>
 
 #include "core/control/kj_error.h"
+#include "core/control/state_transfer.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/durable/durable_actor.h"
 #include "runtime/lane/lane.h"
-#include "runtime/process/state_transfer.h"
 #include "runtime/process/worker_servant.h"
 
 namespace troupe {
@@ -146,6 +146,19 @@ kj::Promise<void> WorkerServant::hand_over(ActorId actor, std::uint32_t incarnat
   return ask_durable(actor, incarnation, request).ignoreResult();
 }
 
+kj::Promise<void> WorkerServant::pause(ActorId actor, std::uint32_t incarnation, kj::Promise<void> until) {
+  auto resumed = until.catch_([](kj::Exception&&) {}).then([this, actor, incarnation] {
+    auto resume = [](DurableActor& durable, const Reply& reply) {
+      durable.resume();
+      reply(Bytes());
+    };
+    return ask_durable(actor, incarnation, resume).ignoreResult();
+  });
+  loop_.spawn("ending a pause", resumed.catch_([](kj::Exception&&) {}));
+  auto request = [](DurableActor& durable, const Reply& reply) { durable.pause(reply_when_done(reply)); };
+  return ask_durable(actor, incarnation, request).ignoreResult();
+}
+
 kj::Promise<Bytes> WorkerServant::export_state(ActorId actor, std::uint32_t incarnation) {
   return ask_durable(actor, incarnation,
                      [](DurableActor& durable, Reply reply) { durable.export_state(std::move(reply)); });
@@ -162,6 +175,34 @@ kj::Promise<Bytes> WorkerServant::fetch_state_to_restore(ActorId actor, std::uin
   return loop_.timer().afterDelay(10 * kj::MILLISECONDS).then([this, actor, incarnation] {
     return hosts(actor, incarnation) ? fetch_state_to_restore(actor, incarnation) : Bytes();
   });
+}
+
+kj::Promise<void> WorkerServant::commit_restore(ActorId actor, std::uint32_t incarnation) {
+  KJ_IF_MAYBE (session, plane_.session()) {
+    auto request = session->mayRestoreRequest();
+    request.initOf().setActor(actor.value);
+    request.getOf().setIncarnation(incarnation);
+    return request.send().ignoreResult().then([this, actor, incarnation] {
+      auto commit = [](DurableActor& durable, const Reply& reply) {
+        durable.commit_restore(reply_when_done(reply));
+      };
+      return ask_durable(actor, incarnation, commit).ignoreResult();
+    });
+  }
+  return kj_exception(Error(ErrorKind::unavailable, "the head is unavailable"));
+}
+
+void WorkerServant::report_recovery(ActorId actor, std::uint32_t incarnation, std::uint16_t lane,
+                                    const Recovery& recovery) {
+  auto report = [this, actor, incarnation, lane, is_trial = recovery.is_trial] {
+    report_alive(actor, incarnation, lane);
+    if (is_trial) end_trial_when_recorded(actor, incarnation);
+  };
+  if (!recovery.restores) return report();
+  auto fail = [this, actor, incarnation](kj::Exception&& failure) {
+    lose(actor, incarnation, error_of(failure));
+  };
+  loop_.spawn("restoring a state", commit_restore(actor, incarnation).then(kj::mv(report), kj::mv(fail)));
 }
 
 void WorkerServant::end_trial_when_recorded(ActorId actor, std::uint32_t incarnation) {

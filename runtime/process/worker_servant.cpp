@@ -225,13 +225,13 @@ void WorkerServant::make(std::shared_ptr<Making> making) {
       else
         cell->release();
       auto report = [&host = host_, lane = making_->lane, id, incarnation,
-                     is_trial = making_->plan && making_->recovery &&
-                                making_->recovery->is_trial](const Result<void>& outcome) {
-        host.loop_.post([&host, lane, id, incarnation, is_trial,
+                     recovery =
+                         making_->plan ? making_->recovery : std::nullopt](const Result<void>& outcome) {
+        host.loop_.post([&host, lane, id, incarnation, recovery,
                          failure = outcome ? nullptr : std::make_shared<const Error>(outcome.error())] {
           if (failure) return host.lose(id, incarnation, *failure);
+          if (recovery) return host.report_recovery(id, incarnation, lane, *recovery);
           host.report_alive(id, incarnation, lane);
-          if (is_trial) host.end_trial_when_recorded(id, incarnation);
         });
       };
       if (made && wanted && cell->durable() != nullptr)

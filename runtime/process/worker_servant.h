@@ -39,6 +39,7 @@ class WorkerServant {
   void fail(ActorId actor, const Error& why);
   // As in DurableActor. They fail with actor_died unless that incarnation runs here (worker_durable.cpp).
   kj::Promise<void> hand_over(ActorId actor, std::uint32_t incarnation);
+  kj::Promise<void> pause(ActorId actor, std::uint32_t incarnation, kj::Promise<void> until);
   kj::Promise<Bytes> export_state(ActorId actor, std::uint32_t incarnation);
   kj::Promise<void> settle_kept_messages(ActorId actor, std::uint32_t incarnation, bool discards);
   bool runs_functions(ActorId actor) const;
@@ -72,6 +73,9 @@ class WorkerServant {
                                  std::function<void(DurableActor&, Reply)> request);
   kj::Promise<Bytes> fetch_state_to_restore(ActorId actor, std::uint32_t incarnation);
   void open_journals(const std::shared_ptr<Making>& making, bool has_served);
+  kj::Promise<void> commit_restore(ActorId actor, std::uint32_t incarnation);
+  void report_recovery(ActorId actor, std::uint32_t incarnation, std::uint16_t lane,
+                       const Recovery& recovery);
   void end_trial_when_recorded(ActorId actor, std::uint32_t incarnation);
   // Ends the actor in order, so a durable one first takes a snapshot.
   kj::Promise<void> stop(ActorId actor, std::uint32_t incarnation);

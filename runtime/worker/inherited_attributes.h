@@ -6,11 +6,10 @@
 
 #include <string>
 
+#include "core/cluster/shared_service.h"
+
 namespace troupe {
 
-// If this variable is empty in a driver's environment, its workers are a shared service. They adopt no
-// attributes, and only Troupe's own variables, unless they belong to a user.
-inline constexpr const char* kAttributesVariable = "TROUPE_HERITAGE";
 inline constexpr const char* kCalledAs = "TROUPE_CALLED_AS=";  // The driver's argv[0], for the agent.
 
 std::string own_attributes();  // Thread-safe.

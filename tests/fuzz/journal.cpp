@@ -35,6 +35,8 @@ void run(std::span<const std::uint8_t> input) {
   if (DurableCore({}).restore(bytes, 1)) mark_accepted();
   auto file = decode_state_file(bytes);
   if (file) require(std::ranges::equal(encode_state_file(*file), bytes), "a state has one encoding");
+  if (auto service = decode_service_file(bytes); service && !file)
+    require(std::ranges::equal(encode_service_file(*service), bytes), "a service has one encoding");
 }
 
 std::vector<Input> seeds() {
@@ -49,8 +51,10 @@ std::vector<Input> seeds() {
   DurableCore core({});
   core.remember(1, 2, std::make_shared<Remembered>());
   Bytes image = core.image(some, {});
+  Bytes state = encode_state_file({"Account", 3, image});
   return {input_of_bytes(std::span(records).subspan(kBlockHeader)), input_of_bytes(image),
-          input_of_bytes(encode_state_file({"Account", 3, image}))};
+          input_of_bytes(state),
+          input_of_bytes(encode_service_file({"cluster", {{some, state}, {some, state}}}))};
 }
 
 const bool kIsRegistered = register_target({"journal", run, seeds});

@@ -292,7 +292,11 @@ class Outage(JobsCase):
         cluster.wait_for_lines("printed", 2)
         cluster.start_head()
         cluster.wait_for_state(number, "succeeded")
-        self.assertEqual((cluster.lines("count"), cluster.lines("second")), (["1000000"], ["done", "done"]))
+        self.assertEqual(
+            (cluster.lines("count"), cluster.lines("second")),
+            (["1000000"], ["done", "done"]),
+            cluster.run("job", "logs", number).stdout,
+        )
 
     def start_step_and_restart_its_agent(self, directives, restarts):
         cluster = self.new_cluster()

@@ -26,6 +26,7 @@ UTILITIES = {
     "core/blobs/directory_listing.h",
     "core/blobs/hash.h",
     "core/config/kept_files.h",
+    "core/config/written_files.h",
     "core/os/capture.h",
     "core/os/files.h",
     "core/os/process.h",

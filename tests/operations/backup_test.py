@@ -95,7 +95,22 @@ class WholeCluster(BackupCase):
         account = self.value(client, "open", 0, "account", "store", 0, -1)
         self.value(client, "calls", account, "pay", 1, 10, 0)
         balance = self.value(client, "state", account)
-        self.value(client, "open", 0, "local", "node", 0, -1)
+        # The second is stopped with its program, so its node reads the files.
+        in_files = {
+            "running": ("open", "node"),
+            "stopped": ("own", "node"),
+            "shared": ("own", self.directory),
+        }
+        for name, (command, journal) in in_files.items():
+            self.value(
+                client,
+                "calls",
+                self.value(client, command, 0, name, journal, 0, -1),
+                "hoard",
+                0,
+                2_000_000,
+                0,
+            )
         self.stop_process(client.process)
         self.tokens = {
             name: self.troupe("user", "add", name, "--account", uid).splitlines()[0]
@@ -113,7 +128,7 @@ class WholeCluster(BackupCase):
             "permission denied", self.troupe("backup", self.file, status=1, **self.as_user("alice"))
         )
         output = self.troupe("backup", self.file)
-        self.assertRegex(output, r"(?s)does not contain.*journals are files.*: local;.*S3")
+        self.assertRegex(output, r"(?s)does not contain.*S3")
         self.assertEqual(stat.S_IMODE(self.file.stat().st_mode), 0o600)
         later = self.submit("--hold", "--", "true")
         old_node = self.listed("nodes")[0]["node"]
@@ -145,7 +160,11 @@ class WholeCluster(BackupCase):
         for job in queued:
             self.assertIn("the upload ran", self.troupe("job", "logs", job))
         wait_until(lambda: fetch(address) == (200, "served"), lambda: self.troupe("serve", "status"))
-        self.assertEqual(self.value(Client(self, 1), "state", account), balance)
+        client = Client(self, 1)
+        self.assertEqual(self.value(client, "state", account), balance)
+        for name, (command, journal) in in_files.items():
+            restored = self.value(client, command, 0, name, journal, 0, -1)
+            self.assertEqual(self.value(client, "calls", restored, "hoard", 0, 1, 0), 2_000_001)
 
 
 class Restores(BackupCase):
@@ -196,6 +215,16 @@ class Restores(BackupCase):
         whole = self.file.read_bytes()
         self.call("sh", "-c", f"trap '' XFSZ; ulimit -f 1; exec troupe backup {self.file}", status=1)
         self.assertEqual((self.file.read_bytes(), list(self.directory.glob("*.partial*"))), (whole, []))
+
+    def test_a_backup_that_would_lack_a_journal_fails_and_names_it(self):
+        self.start_head()
+        node, client = self.start_node("--name", "n1"), Client(self, 1)
+        self.value(client, "state", self.value(client, "open", 0, "savings", "node", 0, -1))
+        self.stop_process(node)
+        self.assertRegex(
+            self.troupe("backup", self.file, status=1), "lack the journal of actor savings.*node n1"
+        )
+        self.assertFalse(self.file.exists())
 
     def test_an_external_redis_has_every_table_restored(self):
         def start_redis():

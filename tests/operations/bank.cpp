@@ -36,6 +36,7 @@ class Account {
   long hang() const {
     for (;;) ::pause();  // A signal, such as that of `troupe stack`, ends one pause.
   }
+  long hoard(const std::string& bytes) { return static_cast<long>(hoard_.append(bytes).size()); }
   void break_save() { is_unsavable_ = true; }
   long crash_reading() const {
     rlimit no_core{};
@@ -54,19 +55,20 @@ class Account {
 
   void save(troupe::Writer& to) const {
     if (is_unsavable_ && BUILD == 1) throw std::runtime_error("build 1 cannot save this");
-    troupe::encode(to, std::tuple(balance_, log_, received_));
+    troupe::encode(to, std::tuple(balance_, log_, received_, hoard_));
   }
   void load(troupe::Reader& from) {
     if (BUILD == 3) throw std::runtime_error("build 3 cannot load this");
-    auto all = std::tuple(balance_, log_, received_);
+    auto all = std::tuple(balance_, log_, received_, hoard_);
     troupe::decode(from, all);
-    std::tie(balance_, log_, received_) = all;
+    std::tie(balance_, log_, received_, hoard_) = all;
   }
 
  private:
   long balance_ = 1000;
   std::vector<std::pair<long, long>> log_;
   std::map<long, long> received_;
+  std::string hoard_;
   bool is_unsavable_ = false;
 };
 
@@ -81,7 +83,7 @@ inline constexpr auto troupe::actor<Account> =
 #endif
             &Account::refuse, &Account::send, &Account::send_unless_replaying, &Account::send_and_wait,
             &Account::crash, &Account::crash_reading, &Account::state, &Account::process, &Account::stamp,
-            &Account::hang, &Account::break_save>();
+            &Account::hang, &Account::break_save, &Account::hoard>();
 
 long Account::send(long id, long amount, const troupe::Handle<Account>& to) {
   to.tell<&Account::receive>(id, amount);
@@ -103,13 +105,10 @@ struct Settings {
 };
 
 troupe::Handle<Account> open_account(const Settings& settings, bool is_detached) {
-  auto place = settings.journal == "node"    ? troupe::JournalLocation::node()
-               : settings.journal == "store" ? troupe::JournalLocation::store()
-                                             : troupe::JournalLocation::shared(settings.journal);
   auto options = troupe::ActorOptions().name(settings.name).get_or_create();
   options.max_restarts(settings.max_restarts);
   if (is_detached) options.detached();
-  auto durable = troupe::Durable().journal(place).snapshot_every(settings.snapshot_every);
+  auto durable = durable_in(settings.journal).snapshot_every(settings.snapshot_every);
   return troupe::spawn<Account>(options.durable(durable));
 }
 
@@ -140,6 +139,7 @@ std::string run_calls(const troupe::Handle<Account>& account, std::istream& word
     if (method == "send_and_wait") replies.push_back(account.call<&Account::send_and_wait>(id, amount, to));
     if (method == "crash") replies.push_back(account.call<&Account::crash>(id, amount, to));
     if (method == "stamp") replies.push_back(account.call<&Account::stamp>(id));
+    if (method == "hoard") replies.push_back(account.call<&Account::hoard>(std::string(amount, 'x')));
     if (method == "hang") replies.push_back(account.call<&Account::hang>());
     if (method == "break_save") account.tell<&Account::break_save>();
     if (method == "crash_reading") replies.push_back(account.call<&Account::crash_reading>());

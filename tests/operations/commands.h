@@ -19,6 +19,14 @@
 #include <thread>
 #include <vector>
 
+// `journal` is default, node, store or a shared directory.
+inline troupe::Durable durable_in(const std::string& journal) {
+  if (journal == "default") return {};
+  return troupe::Durable().journal(journal == "node"    ? troupe::JournalLocation::node()
+                                   : journal == "store" ? troupe::JournalLocation::store()
+                                                        : troupe::JournalLocation::shared(journal));
+}
+
 template <class Work>
 std::string result_of(Work work) {
   try {

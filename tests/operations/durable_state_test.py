@@ -220,6 +220,89 @@ class AnotherHead(BankCase):
         self.assertEqual(self.balance(self.open(client=self.new)), 989)
 
 
+class LargeValues(BankCase):
+    def hoard(self, account, size):
+        return self.value(self.new, "calls", account, "hoard", 0, size, 0)
+
+    def blob_bytes(self):
+        """The programs of the actors are blobs too."""
+        blobs = self.directory / "home" / "blobs"
+        hashes = [name.read_text() for name in blobs.glob("names/journals/*/*/*")]
+        return sum((blobs / "files" / digits[:2] / digits[2:]).stat().st_size for digits in hashes)
+
+    def test_large_arguments_and_states_are_blobs_until_they_are_replaced(self):
+        account, size = self.open(journal="default"), 30_000_000
+        for count in (1, 2):
+            self.assertEqual(self.hoard(account, size), count * size)
+            self.kill_process(account)
+        self.kill_head()
+        self.start_head("--port", self.head.address.rpartition(":")[2])
+        self.assertEqual(self.hoard(account, 1), 2 * size + 1)
+        self.call("troupe", "kill", "account")
+        self.assertEqual(self.hoard(account, 1), 2 * size + 2)
+        redis = sum(path.stat().st_size for path in self.directory.glob("home/head/redis/**/*.aof"))
+        self.assertLess(redis, size / 10)
+        self.assertLess(self.blob_bytes(), 2.1 * size)
+        self.call("troupe", "durable", "delete", "account")
+        wait_until(lambda: not list(self.directory.glob("home/blobs/names/journals/*/*/*")))
+
+
+class Autoscaling(BankCase):
+    def start_cluster(self):
+        (self.work / "fleet.yaml").write_text(
+            "{idle_timeout: 1s, types: {small: {provider: local, max: 1, cpus: 1}}}"
+        )
+        self.start_head("--autoscale", "fleet.yaml")
+
+    def test_a_journal_leaves_its_node_before_a_scale_down_and_a_shutdown(self):
+        for name, command in (("stopped", "own"), ("running", "open")):
+            owner = Client(self, 1)
+            account = self.open(name, "node", owner, command)
+            self.pay(account, owner)
+            self.stop_process(owner.process)
+            if command == "own":
+                wait_until(lambda: not any(node["alive"] for node in self.listed("nodes")))
+            else:
+                self.call("troupe", "down")
+                self.start_cluster()
+            for journal in self.directory.glob("home/head/nodes/**/journal"):
+                journal.unlink()
+            self.new = Client(self, 1)
+            self.assertEqual(self.balance(self.open(name, "node", self.new, command)), 989)
+            self.call("troupe", "durable", "delete", name)
+
+
+class OwnClusters(BankCase):
+    def start_cluster(self):
+        pass
+
+    def start_clients(self):
+        pass
+
+    def test_a_second_program_is_refused_while_the_first_has_the_state(self):
+        for journal in ("default", "node"):
+            first = Client(self, 1)
+            self.pay(self.open(journal, journal, first), first)
+            second = Client(self, 1)
+            self.assertRegex(
+                self.reply(second, "open", 0, journal, journal, 0, -1).message,
+                f"cannot keep the state.*process {first.process.pid} is using",
+            )
+            self.assertIn("is using", self.call("troupe", "run", "troupe", "backup", "saved", status=1))
+            first.process.kill()
+            os.waitid(os.P_PID, first.process.pid, os.WEXITED | os.WNOWAIT)  # It remains as a zombie.
+            self.new = Client(self, 1)
+            self.assertEqual(self.balance(self.open(journal, journal, self.new)), 989)
+            self.stop_process(self.new.process)
+
+    def test_the_commands_reach_the_state_unless_it_is_forgotten(self):
+        client = Client(self, 1)
+        self.pay(self.open(journal="default", client=client), client)
+        self.stop_process(client.process)
+        self.assertNotIn("account", self.call("troupe", "run", "--forget", "troupe", "durable", "list"))
+        self.assertIn("account", self.call("troupe", "run", "troupe", "durable", "list"))
+
+
 class Exports(BankCase):
     def test_a_state_is_restored_in_each_location(self):
         source = self.open("source")

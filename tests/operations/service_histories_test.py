@@ -5,13 +5,11 @@ timers and in awaited calls, while they are restarted, killed, upgraded and roll
 constructor arguments, state and options. Meanwhile the head restarts, and nodes are killed, cut off, and drained and wiped.
 
 A reply is the sum of all that its wallet has spent, so a key that was active twice would give a wrong one.
-TROUPE_TEST_NO_KEYS=1 leaves out what release 0.4 lacks.
 """
 
 import collections
 import concurrent.futures
 import json
-import os
 import random
 import shutil
 import signal
@@ -23,7 +21,6 @@ from bank import Client
 from rounds import STEPS, TIMEOUT_SECONDS, RoundsCase, Violation
 from support.waiting import wait_until
 
-HAS_KEYS = not os.environ.get("TROUPE_TEST_NO_KEYS")
 TRANSFERS = ("transfer", "transfer_later", "transfer_and_wait")
 
 Call = collections.namedtuple("Call", "method id amount receiver")
@@ -106,7 +103,7 @@ class History:
 
     def run(self):
         try:
-            for name, partitions in [("a", 0), ("b", 0), ("keys", 2)][: 3 if HAS_KEYS else 2]:
+            for name, partitions in [("a", 0), ("b", 0), ("keys", 2)]:
                 self.open_service(f"{name}{self.seed}", partitions)
             for _ in range(STEPS):
                 self.step()
@@ -127,8 +124,9 @@ class History:
             "transfer": 6,
             "open_child": 1.5 * (len(self.wallets) < 8),
             "transfer_and_wait": 6 * bool(wallet.children),
+            "transfer_later": 3,
+            "draw": 2,
         }
-        weights |= {"transfer_later": 3, "draw": 2} if HAS_KEYS else {}
         method = self.random.choices(list(weights), list(weights.values()))[0]
         receivers = wallet.children if method == "transfer_and_wait" else self.wallets
         return Call(method, self.call_count, self.random.randint(1, 20), self.random.choice(receivers))
@@ -262,7 +260,7 @@ class Histories(RoundsCase):
             self.cut_off_node,
             self.drain_and_wipe_node,
         ]
-        self.check_histories(History, faults if HAS_KEYS else [])
+        self.check_histories(History, faults)
 
 
 if __name__ == "__main__":

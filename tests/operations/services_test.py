@@ -171,6 +171,69 @@ class Children(WalletCase):
         self.call("troupe", "durable", "delete", "parent")
         self.assertEqual(self.listing(), [])
 
+    def export_parent_and_child(self):
+        parent = self.open("parent", "default")
+        child = self.ask(parent, "open_child", to=["-"]), "-"
+        self.ask(parent, "transfer_and_wait", 2, 10, child)
+        self.call("troupe", "durable", "export", "parent", "saved")
+        return parent, child
+
+    def test_a_restore_brings_back_deleted_children_and_deletes_later_ones(self):
+        parent, child = self.export_parent_and_child()
+        later = self.ask(parent, "open_child", 3, to=["-"])
+        self.values(self.old, "kill", *child)
+        self.assertIn("were deleted: 1", self.call("troupe", "durable", "restore", "parent", "saved"))
+        self.old = Client(self, 1, "wallets_1")  # A program remembers that an actor is dead.
+        self.assertEqual(self.received(child), {2: 10})
+        self.assertIn("killed", self.reply(self.old, "state", later, "-").message)
+
+    def test_an_export_with_children_outlives_its_cluster(self):
+        _, child = self.export_parent_and_child()
+        self.call("troupe", "down")
+        self.start_head("--state", self.directory / "empty")
+        self.start_node("--name", "n2")
+        self.old = Client(self, 1, "wallets_1")
+        parent = self.open("parent", "default")
+        self.assertIn("another cluster", self.call("troupe", "durable", "restore", "parent", "saved"))
+        self.assertEqual(self.ask(parent, "transfer_and_wait", 3, 5, child), 15)
+        self.assertEqual(self.received(child), {2: 10, 3: 5})
+
+    def test_the_constructors_of_a_recreated_service_find_their_restored_children(self):
+        def descendants(wallet):
+            children = [(child, "-") for child in self.values(self.old, "process", *wallet)[3:]]
+            return children + [one for child in children for one in descendants(child)]
+
+        family = descendants(self.open("parent", "default", opening=-2))
+        for number, wallet in enumerate(family):
+            self.ask(wallet, "credit", number)
+        self.call("troupe", "durable", "export", "parent", "saved")
+        self.call("troupe", "durable", "delete", "parent")
+        parent = self.open("parent", "default", opening=-2)
+        for _ in range(2):
+            self.call("troupe", "durable", "restore", "parent", "saved")
+            self.old = Client(self, 1, "wallets_1")  # A program remembers that an actor is dead.
+            self.assertEqual([self.received(one) for one in descendants(parent)], [{i: 10} for i in range(6)])
+            self.assertEqual(len(self.listing()), 7)
+
+    def test_a_restore_that_one_actor_cannot_load_changes_none(self):
+        parent = self.open("parent", "default", client=self.new)
+        child = self.ask(parent, "open_child", to=["-"]), "-"
+        self.call("troupe", "durable", "export", "parent", "saved")
+        self.values(self.old, "roll_back", *settings("parent", "default"))
+        self.ask(parent, "transfer_and_wait", 2, 10, child)
+        self.call("troupe", "durable", "restore", "parent", "saved", status=1)
+        self.assertEqual((self.values(self.old, "state", *parent)[1], self.received(child)), (10, {2: 10}))
+
+    def test_an_export_pauses_a_child_that_keeps_waiting_for_its_parent(self):
+        parent, child = self.export_parent_and_child()
+        calls = [word for number in range(3, 3000) for word in ("transfer_and_wait", number, 1, *parent)]
+        replies = self.old.send("calls", *child, *calls)
+        wait_until(lambda: self.received(parent))
+        self.call("troupe", "durable", "export", "parent", "saved")
+        replies.result(self.timeout)
+        self.call("troupe", "durable", "restore", "parent", "saved")
+        self.assertEqual(self.values(self.old, "state", *child)[1], len(self.received(parent)))
+
     def test_a_replay_gets_the_same_child(self):
         parent = self.open("parent", client=self.new)
         child = self.ask(parent, "open_child", to=["-"]), "-"
@@ -236,10 +299,11 @@ class Keys(WalletCase):
     def test_a_service_is_exported_and_restored_as_a_whole(self):
         self.open("wallets", partitions=3)
         keys = [("wallets", f"key{i}") for i in range(9)]
-        for number in (1, 2):
-            for key in keys:
-                self.ask(key, "credit", number)
-            self.call("troupe", "durable", "export", "wallets", "saved", status=number - 1)
+        for key in keys:
+            self.ask(key, "credit", 1)
+        self.call("troupe", "durable", "export", "wallets", "saved")
+        for key in keys:
+            self.ask(key, "credit", 2)
         self.call("troupe", "durable", "restore", "wallets", "saved")
         self.assertEqual([self.received(key) for key in keys], [{1: 10}] * 9)
 
@@ -251,17 +315,27 @@ class Keys(WalletCase):
 
 
 class Nodes(WalletCase):
-    def test_a_drain_moves_journals_or_fails(self):
+    def test_a_drain_moves_journals_to_another_node_or_else_to_the_store(self):
         wallet = self.open("wallet")
         self.ask(wallet, "credit")
-        self.assertRegex(
-            self.call("troupe", "drain", "n1", "--in", "1s", status=1),
-            "only copy.*wallet cannot move: no other",
-        )
         self.start_node("--name", "n2")
         self.assertIn("is empty", self.call("troupe", "drain", "n1", "--in", "1s"))
         self.assertEqual((self.received(wallet), self.row("wallet")["journal"]), ({1: 10}, "node:n2"))
         wait_until(lambda: not self.journals("n1"))
+        self.assertIn("is empty", self.call("troupe", "drain", "n2", "--in", "1s"))
+        self.call("troupe", "drain", "n1", "--undo")
+        self.assertEqual((self.received(wallet), self.row("wallet")["journal"]), ({1: 10}, "store"))
+
+    def test_an_existing_journal_stays_where_it_is_under_the_default_options(self):
+        for name, isolation in (("detached", "process"), ("resumed", "owned")):
+            first = Client(self, 1, "wallets_1")
+            wallet = self.open(name, "node", isolation, client=first)
+            self.ask(wallet, "credit")
+            first.process.stdin.close()
+            self.finish(first.process)
+            self.values(self.new, "take_over", *settings(name, "default", isolation))
+            self.assertEqual((self.build_of(wallet), self.received(wallet)), (2, {1: 10}))
+            self.assertEqual(self.row(name)["journal"], "node:n1")
 
     def test_an_export_replaces_the_journal_of_a_lost_node(self):
         wallet = self.open("wallet")

@@ -2,7 +2,7 @@
 // another field in its messages, in its constructor's argument and in its state.
 //
 // A wallet is a named actor, the child of one, or a key. In commands, it is `ID KEY`, with the key - for
-// none. With -DNO_KEYS, it uses only what release 0.4 has.
+// none.
 #include <unistd.h>
 
 #include <map>
@@ -40,7 +40,7 @@ struct Books {
 class Wallet {
  public:
   Wallet() = default;
-  explicit Wallet(Terms terms) : opening_(terms.opening) {}
+  explicit Wallet(Terms terms);
 
   long credit(Payment payment) { return books_.received[payment.id] += payment.amount; }
   long transfer(long id, long amount, const WalletHandle& to);
@@ -65,8 +65,12 @@ class Wallet {
       for (auto [id, value] : *table) all.insert(all.end(), {id, value});
     return all;
   }
-  // The last value tells whether this object was loaded, or else created or replayed.
-  std::vector<long> process() const { return {BUILD, ::getpid(), was_loaded_ ? 1 : 0}; }
+  // The third value tells whether this object was loaded, or else created or replayed. The lenders follow.
+  std::vector<long> process() const {
+    std::vector<long> all{BUILD, ::getpid(), was_loaded_ ? 1 : 0};
+    for (const WalletHandle& lender : lenders_) all.push_back(static_cast<long>(lender.id().value));
+    return all;
+  }
 
   void save(troupe::Writer& to) const { troupe::encode(to, books_); }
   void load(troupe::Reader& from) {
@@ -86,6 +90,7 @@ class Wallet {
   }
 
   long opening_ = 0;
+  std::vector<WalletHandle> lenders_;
   Books books_;
   bool was_loaded_ = false;
 };
@@ -96,11 +101,15 @@ inline constexpr auto troupe::actor<Wallet> =
         .constructor<>()
         .constructor<Terms>()
         .methods<&Wallet::credit, &Wallet::transfer, &Wallet::transfer_and_wait, &Wallet::open_child,
-#ifndef NO_KEYS
                  &Wallet::transfer_later, &Wallet::release, &Wallet::draw, &Wallet::repeat, &Wallet::tick,
-                 &Wallet::forget,
-#endif
-                 &Wallet::subscribe, &Wallet::publish, &Wallet::state, &Wallet::process>();
+                 &Wallet::forget, &Wallet::subscribe, &Wallet::publish, &Wallet::state, &Wallet::process>();
+
+// A debt gives it two equal children, whose handles are not saved, and each of which has a smaller debt.
+Wallet::Wallet(Terms terms) : opening_(terms.opening) {
+  auto options = troupe::ActorOptions().light().durable(troupe::Durable());
+  while (opening_ < 0 && lenders_.size() < 2)
+    lenders_.push_back(troupe::spawn<Wallet>(options, Terms{opening_ + 1}));
+}
 
 long Wallet::transfer(long id, long amount, const WalletHandle& to) {
   to.tell<&Wallet::credit>(spend(id, amount));
@@ -125,7 +134,6 @@ long Wallet::open_child(long id, const std::string& name) {
   return books_.replies[id] = static_cast<long>(books_.children.back().id().value);
 }
 
-#ifndef NO_KEYS
 long Wallet::transfer_later(long id, long amount, const WalletHandle& to) {
   troupe::context().set_timer<&Wallet::release>(std::to_string(id), std::chrono::milliseconds(10 * amount),
                                                 spend(id, amount), to);
@@ -151,7 +159,6 @@ long Wallet::forget() {
   troupe::context().delete_key();
   return 0;
 }
-#endif
 
 void credit_from_function(const WalletHandle& to, long id) { to.tell<&Wallet::credit>(Payment{id, 1}); }
 
@@ -162,9 +169,7 @@ WalletHandle read_wallet(std::istream& words) {
   std::string actor;
   std::string key;
   words >> actor >> key;
-#ifndef NO_KEYS
   if (key != "-") return troupe::find<Wallet>(actor, key);
-#endif
   return WalletHandle(troupe::ActorId{std::stoull(actor)});
 }
 
@@ -181,13 +186,10 @@ WalletHandle open_wallet(std::istream& words) {
   if (isolation != "owned") options.detached();
   if (isolation == "light") options.light();
   if (journal == "none") return troupe::spawn<Wallet>(options);
-  auto durable = troupe::Durable().journal(journal == "node"    ? troupe::JournalLocation::node()
-                                           : journal == "store" ? troupe::JournalLocation::store()
-                                                                : troupe::JournalLocation::shared(journal));
-  durable.snapshot_every(BUILD == 1 ? 3 : 0);
-#ifndef NO_KEYS
-  if (partitions > 0) durable.by_key(partitions).unload_after(std::chrono::milliseconds(20));
-#endif
+  troupe::Durable durable = durable_in(journal);
+  if (journal != "default")
+    durable.snapshot_every(BUILD == 1 ? 3 : 0).unload_after(std::chrono::milliseconds(20));
+  if (partitions > 0) durable.by_key(partitions);
   if (opening == 0) return troupe::spawn<Wallet>(options.durable(durable));
   return troupe::spawn<Wallet>(options.durable(durable), Terms{opening});
 }
@@ -207,12 +209,10 @@ troupe::Future<long> start_call(const WalletHandle& wallet, const std::string& m
   if (method == "subscribe") return wallet.call<&Wallet::subscribe>(to);
   if (method == "publish") return wallet.call<&Wallet::publish>(id, amount);
   if (method == "transfer_and_wait") return wallet.call<&Wallet::transfer_and_wait>(id, amount, to);
-#ifndef NO_KEYS
   if (method == "transfer_later") return wallet.call<&Wallet::transfer_later>(id, amount, to);
   if (method == "draw") return wallet.call<&Wallet::draw>(id);
   if (method == "repeat") return wallet.call<&Wallet::repeat>(id, amount);
   if (method == "forget") return wallet.call<&Wallet::forget>();
-#endif
   return wallet.call<&Wallet::credit>(Payment{id, amount});
 }
 
@@ -232,9 +232,7 @@ long run_for_service(const std::string& command, std::istream& words) {
   WalletHandle service = open_wallet(words);
   if (command == "take_over") service.take_over().get();
   if (command == "roll_back") service.take_over(troupe::TakeOverOptions().discard_unread_state()).get();
-#ifndef NO_KEYS
   if (command == "replace_arguments") service.take_over(troupe::TakeOverOptions().replace_arguments()).get();
-#endif
   return static_cast<long>(service.id().value);
 }
 

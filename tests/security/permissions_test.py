@@ -80,6 +80,9 @@ HEAD = {
         "Session.journalAppend": STRANGE_JOURNAL,
         "Session.journalSnapshot": STRANGE_JOURNAL,
         "Session.stateToRestore": STRANGE_JOURNAL,
+        "Session.mayRestore": Row(
+            MEMBERS, "of = (actor = {actor}, incarnation = 1)", response="is not the current one"
+        ),
         "Session.keptMessages": Row(MEMBERS, "of = (actor = {actor}, incarnation = 1), count = 1"),
         "Session.lostMessages": Row(MEMBERS),
         "Session.pendingMessages": Row(MEMBERS),
@@ -123,8 +126,9 @@ HEAD = {
         "Admin.drain": Row(ADMINISTRATORS, 'node = "a", on = false, noticeMs = -1', response=SERVED),
         **{
             f"Admin.{name}": Row(OWNER, 'target = "~alice/vault"', response=SERVED)
-            for name in ("exportState", "restoreState", "resume", "deleteState", "settleMessages")
+            for name in ("exportService", "restoreService", "resume", "deleteState", "settleMessages")
         },
+        "Admin.keptFiles": Row(MEMBERS),
         "Admin.queues": Row(EVERYONE),
         "Admin.setQueues": Row(
             ADMINISTRATORS, 'queues = [(name = "default", weight = 1)], halfLifeMs = 60000'
@@ -193,12 +197,14 @@ OBJECT_STORE = [
 ]
 # These capabilities are handed to the head, a node or a remote driver. No address serves them to anybody.
 PRIVATE = {
-    "Agent": "startJob checkProgram place destroy endJob shutdown logs flushOutput readJournal storeJournal dropJournal",
+    "Agent": "startJob checkProgram place destroy endJob shutdown logs flushOutput readJournal storeJournal dropJournal keptFiles",
     "TaskAgent": "runTask stopTask readTaskLog execInTask changeTask",
     "WorkersAgent": "register report",
     "Worker": "place destroy newSession ping end flushOutput",
     "JobClient": "changed output nodeLost groupBroken leaveSoon readProgramFile stacks flightRecord handOver exportState waits deadlock pendingMessages settleMessages",
     "StateSource": "read",
+    "DirectorySource": "read",
+    "Pause": "ended",
     "ObjectClient": "lost giveBack gone",
     "RemoteStore": "write open",
     "ObjectReader": "read",
@@ -239,7 +245,9 @@ class Tables(unittest.TestCase):
         for schema in (TOP / "core/protocol").glob("*.capnp"):
             text = re.sub(r"#.*", "", schema.read_text())
             for interface, body in re.findall(r"\binterface\s+(\w+)[^{]*\{([^}]*)\}", text):
-                declared |= {f"{interface}.{method}" for method in re.findall(r"(\w+)\s*@\d+", body)}
+                declared |= {
+                    f"{interface}.{method}" for method in re.findall(r"\b(?!obsolete)(\w+)\s*@\d+", body)
+                }
         rows = {name for table in (HEAD, SESSION_KILL) for group in table.values() for name in group}
         self.assertEqual(declared, rows | {*ENDINGS, *NODE_PORT, *OBJECT_STORE, *PRIVATE_REQUESTS})
 

@@ -39,11 +39,11 @@ capnp::InterfaceSchema find_interface(const std::string& name) {
 
 capnp::InterfaceSchema interface_named(const std::string& name) {
   using namespace wire;
-  return find_interface<Admin, Agent, AttachedProcess, BackupAdmin, BackupSource, BlobStore, Door, FleetAdmin,
-                        Head, JobClient, JobsAdmin, Membership, NodeDoor, ObjectClient, ObjectReader,
-                        ObjectStore, Observed, ObserverAdmin, OtherStore, RemoteStore, RemoteStoreDoor,
-                        Session, StateSource, TaskAgent, TaskMembership, Upload, UsersAdmin, Worker,
-                        WorkersAgent>(name);
+  return find_interface<Admin, Agent, AttachedProcess, BackupAdmin, BackupSource, BlobStore, DirectorySource,
+                        Door, Pause, FleetAdmin, Head, JobClient, JobsAdmin, Membership, NodeDoor,
+                        ObjectClient, ObjectReader, ObjectStore, Observed, ObserverAdmin, OtherStore,
+                        RemoteStore, RemoteStoreDoor, Session, StateSource, TaskAgent, TaskMembership, Upload,
+                        UsersAdmin, Worker, WorkersAgent>(name);
 }
 
 void complete_parameters(capnp::DynamicStruct::Builder parameters) {

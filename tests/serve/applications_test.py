@@ -150,7 +150,7 @@ class Applications(unittest.TestCase):
                 "static/.well-known": ["security.txt"],
             },
         )
-        self.deploy("files", ECHO)
+        self.deploy("files", ECHO, options=["--leave-files"])
         kept = wait_until(
             lambda: re.search(r"are kept in (\S+): app.db, seed.db;", troupe("events").stdout),
             "the event that names the files",

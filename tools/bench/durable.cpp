@@ -5,27 +5,33 @@
 #include <cstdio>
 #include <cstdlib>
 #include <deque>
+#include <thread>
 
+#include "actors/support/checked.h"
+#include "actors/support/directories/temporary.h"
 #include "core/os/fd.h"
+#include "core/os/process.h"
+#include "gcs/store/redis_process.h"
+#include "gcs/store/redis_store.h"
 #include "tools/bench/actors.h"
 #include "tools/bench/harness.h"
 
 namespace troupe::bench {
 namespace {
 
-Handle<Saved> saved(JournalLocation place) {
-  auto made = spawn<Saved>(ActorOptions().durable(Durable().journal(std::move(place))));
+Handle<Saved> saved(const Durable& durable) {
+  auto made = spawn<Saved>(ActorOptions().durable(durable));
   made.ready().get();
   return made;
 }
 
 Handle<Saved>& on_node() {
-  static Handle<Saved> handle = saved(JournalLocation::node());
+  static Handle<Saved> handle = saved(Durable().journal(JournalLocation::node()));
   return handle;
 }
 
 Handle<Saved>& in_store() {
-  static Handle<Saved> handle = saved(JournalLocation::store());
+  static Handle<Saved> handle = saved(Durable());
   return handle;
 }
 
@@ -48,15 +54,26 @@ double rate(Handle<Saved>& to, int calls, int outstanding) {
   return calls / (seconds_now() - begin);
 }
 
-double async_rate() {
-  rate(on_node(), 20'000, 1000);
-  return rate(on_node(), 300'000, 1000);
+double async_rate_of(Handle<Saved>& to) {
+  rate(to, 20'000, 1000);
+  return rate(to, 200'000, 1000);
+}
+
+double async_rate() { return async_rate_of(in_store()); }
+
+double idle_admit_rate() { return scheduling_cases().front().value(); }
+
+double loaded_admit_rate() {
+  std::jthread load([&to = in_store()](const std::stop_token& stop) {
+    while (!stop.stop_requested()) rate(to, 10'000, 1000);
+  });
+  return idle_admit_rate();
 }
 
 // The time runs until the receiver has every transfer.
 double transfer_rate(int calls) {
   static Handle<Account> sender = spawn<Account>(ActorOptions().durable(Durable()));
-  Handle<Saved>& receiver = on_node();
+  Handle<Saved>& receiver = in_store();
   int expected = receiver.call<&Saved::total>().get() + calls;
   double begin = seconds_now();
   make_calls(calls, 1000, [&] { return sender.call<&Account::transfer>(receiver, 1); });
@@ -108,6 +125,26 @@ double sync_us(Handle<Saved>& to, int calls) {
   return (seconds_now() - begin) / calls * 1e6;
 }
 
+// The store is a Redis like the embedded one of the cluster, on the same disk.
+double store_sync_us() {
+  constexpr int kWrites = 500;
+  directories::TemporaryDirectory directory;
+  auto redis = checked(
+      gcs::RedisProcess::start({directory.path(), environment_value("TROUPE_REDIS_SERVER", "redis-server")}));
+  asio::io_context io;
+  gcs::RedisStore store(io, redis->address());
+  double begin = 0;
+  for (int i = 0; i <= kWrites; ++i) {
+    if (i == 1) begin = seconds_now();  // The first write waits for the connection.
+    std::optional<Result<void>> written;
+    store.write({{gcs::StoreTable::journals, "1/" + std::to_string(i), std::string(100, 'x')}},
+                [&](Result<void> result) { written = std::move(result); });
+    while (!written) io.run_one();
+    checked(*written);
+  }
+  return (seconds_now() - begin) / kWrites * 1e6;
+}
+
 // 100 bytes appended to a file and synced.
 double raw_sync_us() {
   const char* folder = std::getenv("TMPDIR");
@@ -133,10 +170,14 @@ int Account::transfer(const Handle<Saved>& to, int amount) {
 std::vector<Case> durable_cases() {
   std::vector<Case> out;
   out.push_back({"raw_sync", "µs", "append and sync 100 bytes", raw_sync_us, {}, nullptr, false});
-  out.push_back({"durable_sync", "µs", "sequential durable call latency, journal on the node",
+  out.push_back({"durable_sync", "µs", "sequential durable call latency; floor: a synced write to the store",
+                 [] { return sync_us(in_store(), 500); }, store_sync_us});
+  out.push_back({"durable_sync_node", "µs", "sequential durable call latency, journal on the node",
                  [] { return sync_us(on_node(), 500); }, raw_sync_us});
-  out.push_back(
-      {"durable_async", "1/s", "1,000 durable calls in flight, journal on the node", async_rate, {}});
+  out.push_back({"durable_async", "1/s", "1,000 durable calls in flight; floor: with the journal on the node",
+                 async_rate, [] { return async_rate_of(on_node()); }});
+  out.push_back({"durable_scheduling", "1/s", "schedule_admit during durable_async; floor: without that load",
+                 loaded_admit_rate, idle_admit_rate});
   out.push_back({"durable_transfer", "1/s", "1,000 transfers between two durable actors in flight",
                  [] {
                    transfer_rate(20'000);
@@ -152,14 +193,6 @@ std::vector<Case> durable_cases() {
                  {}});
   out.push_back({"durable_upgrade", "ms", "longest call during an upgrade with 100 MB of state",
                  durable_upgrade_ms, save_and_load_ms});
-  out.push_back({"durable_async_store",
-                 "1/s",
-                 "1,000 durable calls in flight, journal in Redis",
-                 [] {
-                   rate(in_store(), 5'000, 1000);
-                   return rate(in_store(), 100'000, 1000);
-                 },
-                 {}});
   return out;
 }
 

@@ -59,6 +59,7 @@ Run add_memory(App& app);
 Run add_logs(App& app);
 Run add_kill(App& app);
 Run add_durable(App& app);
+Run add_files(App& app);
 Run add_down(App& app);
 Run add_completion(App& app);
 Run add_version(App& app);

@@ -48,6 +48,8 @@ const Command kJobCommands[] = {
     {"run", "run a program on the current cluster or on a temporary one", add_run},
     {"durable", "list, export, restore and delete the state of durable actors", add_durable},
     {"job", "submit and manage batch jobs", add_job},
+    {"files", "list and fetch the files that jobs and applications have left in temporary directories",
+     add_files},
     {"queue", "list and configure scheduling queues", add_queue},
     {"workflow", "run jobs that depend on each other's files", add_workflow},
     {"slurm", "provide sbatch, squeue and Slurm's other commands on this machine", add_slurm},

@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "core/base/log.h"
+#include "core/cluster/child_key.h"
 #include "runtime/call/invocation.h"
 #include "runtime/durable/durable_actor.h"
 #include "runtime/lane/lane.h"
@@ -85,11 +86,7 @@ ActorId spawn_journaled(SpawnRequest request, const std::function<ActorId(SpawnR
               "the constructor of a key cannot spawn a durable child, because it also runs for keys that "
               "do not exist; spawn the child in a method"));
   }
-  // Another build's constructor may spawn its children in another order.
-  std::string identity = request.name;
-  if (identity.empty())
-    identity.assign(reinterpret_cast<const char*>(request.args.data()), request.args.size());
-  if (std::optional<std::uint64_t> key = parent.key_for_child(request.class_name + "/" + identity))
+  if (auto key = parent.key_for_child(describe_child(request.class_name, request.name, request.args)))
     request.durability->key = *key;
   // A failure is recorded as its kind, which is below all IDs.
   if (std::optional<std::uint64_t> outcome = parent.recall_spawn()) {

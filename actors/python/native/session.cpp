@@ -37,7 +37,9 @@ class Connection {
     }
     install_interpreter(std::move(python));
     if (!options.local_cluster.empty()) {
-      auto launched = OwnCluster::launch(options.local_cluster);
+      std::vector<std::string> arguments = options.local_cluster;
+      arguments.emplace_back(OwnCluster::kWithoutDurableState);
+      auto launched = OwnCluster::launch(arguments);
       if (!launched) throw_failure(launched.error());
       cluster_ = std::move(*launched);
       cluster_->make_current();

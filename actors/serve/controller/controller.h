@@ -64,6 +64,7 @@ class Controller {
   std::uint64_t deploy(const Deployment& what);
   void remove(const std::string& name);              // Throws NotFound.
   std::uint64_t roll_back(const std::string& name);  // Returns the new generation. Throws NotFound.
+  std::optional<Deployment> previous(const std::string& name) const { return state_.previous(name); }
   void scale(const std::string& name, std::uint32_t replicas);  // Throws NotFound.
   void confirm(const std::string& name, std::uint64_t generation);
   void give_up(const std::string& name, std::uint64_t generation, const std::string& why);
@@ -123,4 +124,5 @@ inline constexpr auto troupe::actor<troupe::serve::Controller> =
                  &troupe::serve::Controller::view, &troupe::serve::Controller::scale,
                  &troupe::serve::Controller::confirm, &troupe::serve::Controller::revert,
                  &troupe::serve::Controller::set_keys, &troupe::serve::Controller::set_movable,
-                 &troupe::serve::Controller::move_gateway, &troupe::serve::Controller::forget_gateway>();
+                 &troupe::serve::Controller::move_gateway, &troupe::serve::Controller::forget_gateway,
+                 &troupe::serve::Controller::previous>();

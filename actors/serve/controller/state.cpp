@@ -57,6 +57,12 @@ bool ServeState::scale(const std::string& name, std::uint32_t replicas) {
   return true;
 }
 
+std::optional<Deployment> ServeState::previous(const std::string& name) const {
+  auto found = entries_.find(name);
+  if (found == entries_.end() || found->second.before.empty()) return std::nullopt;
+  return found->second.before.back();
+}
+
 bool ServeState::roll_back(const std::string& name) {
   auto found = entries_.find(name);
   if (found == entries_.end() || found->second.before.empty()) return false;

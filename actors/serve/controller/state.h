@@ -26,6 +26,7 @@ class ServeState {
   // These return false if there is no deployment with this name.
   bool remove(const std::string& name);
   bool scale(const std::string& name, std::uint32_t replicas);  // A rollback does not undo it.
+  std::optional<Deployment> previous(const std::string& name) const;
   // Restores the previous deployment. Returns false if there is none.
   bool roll_back(const std::string& name);
   // These record that a generation is live everywhere, or cannot be served. Older generations are ignored.

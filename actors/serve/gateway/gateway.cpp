@@ -419,6 +419,21 @@ std::vector<std::shared_ptr<Host>> Gateway::take_unused_hosts() {
   return unused;
 }
 
+std::set<std::string> Gateway::files_left_by(const Deployment& update) const {
+  std::set<std::string> files;
+  const std::shared_ptr<const Table> current = table();
+  const Served* served = current->find(update.name);
+  if (served == nullptr) return files;
+  for (const Served::Version& version : served->versions) {
+    auto stays_as = [&](const VersionShare& share) { return version.host->can_serve(share, update); };
+    if (!version.host->is_application() || std::ranges::any_of(update.versions, stays_as)) continue;
+    for (const ModelGroup::Member& member : version.host->group().members()) {
+      if (const WorkerPool* pool = member.host->pool()) files.insert_range(pool->written_files());
+    }
+  }
+  return files;
+}
+
 GatewayView Gateway::view() const {
   GatewayView out;
   listeners_.describe(out);

@@ -47,6 +47,8 @@ class Gateway {
   // Starts switching to these deployments, and returns the progress.
   GatewayView apply(const Wanted& wanted);
   GatewayView view() const;
+  // Returns the files that the applications have written which this update would replace.
+  std::set<std::string> files_left_by(const Deployment& update) const;
   // Serves a handle of a Python program (scheduler/peers.h). Dropping the stream cancels the call.
   Generator<HandleReply> call(std::string head, std::vector<std::byte> body);
 
@@ -116,5 +118,5 @@ inline constexpr auto troupe::actor<troupe::serve::Gateway> =
     troupe::describe<troupe::serve::Gateway>("troupe::serve::Gateway")
         .constructor<troupe::serve::GatewayOptions>()
         .concurrent(1 << 20)  // The queues of the deployments limit the calls of handles.
-        .methods<&troupe::serve::Gateway::apply, &troupe::serve::Gateway::view,
-                 &troupe::serve::Gateway::call>();
+        .methods<&troupe::serve::Gateway::apply, &troupe::serve::Gateway::view, &troupe::serve::Gateway::call,
+                 &troupe::serve::Gateway::files_left_by>();

@@ -72,6 +72,7 @@ class LinkedWorker final : public Worker {
   std::optional<Link::Clock::time_point> last_start() override { return worker_->last_start(); }
   std::string node() const override { return worker_->node(); }
   bool generates() const override { return worker_->generates(); }
+  ListFiles written_files() const override { return worker_->written_files(); }
   std::shared_ptr<Engine> engine() const override { return link_; }
 
   bool has_ended() override {

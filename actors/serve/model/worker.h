@@ -49,6 +49,10 @@ class Worker {
   virtual std::shared_ptr<Engine> engine() const { return nullptr; }
   // Returns how to reach a process that takes requests over a link (linked_worker.h), or an empty function.
   virtual OpenPipe pipe() const { return {}; }
+  // Returns a function that lists the files that the model has written to its directory, or an empty one. The
+  // function may block, throw Failure, and outlive the worker.
+  using ListFiles = std::function<std::vector<std::string>()>;
+  virtual ListFiles written_files() const { return {}; }
   // Tells the worker that its process has ended, and that another one replaces it.
   virtual void expect_successor() {}
 };

@@ -188,6 +188,19 @@ std::vector<std::string> WorkerPool::nodes() const {
   return out;
 }
 
+std::vector<std::string> WorkerPool::written_files() const {
+  std::vector<Worker::ListFiles> lists;
+  {
+    std::lock_guard lock(mutex_);
+    for (const auto& worker : free_) lists.push_back(worker->written_files());
+    for (const Worker* worker : busy_) lists.push_back(worker->written_files());
+  }
+  std::vector<std::string> files;
+  for (const Worker::ListFiles& list : lists)
+    if (list) files.append_range(list());
+  return files;
+}
+
 std::vector<std::shared_ptr<Engine>> WorkerPool::engines() const {
   std::lock_guard lock(mutex_);
   std::vector<std::shared_ptr<Engine>> out;

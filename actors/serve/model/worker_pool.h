@@ -41,6 +41,7 @@ class WorkerPool final : public Model {
   std::string failure() const;             // Why the last attempt to make a worker failed, or empty.
   bool has_cluster_fault() const;          // That attempt has failed for a reason other than the model.
   std::vector<std::string> nodes() const;  // The node of each loaded worker.
+  std::vector<std::string> written_files() const;  // Those of all workers. It may block and throw Failure.
   // These three are those of the first worker.
   bool generates() const { return generates_; }
   bool has_engines() const { return has_engines_; }

@@ -105,7 +105,8 @@ WorkerPool::Make make_processes(const ModelVersion& version, Blobs& blobs, const
     std::string earlier;
     for (auto attempt = attempts.begin();; ++attempt) {
       try {
-        return std::make_unique<ModelProcess>(*attempt, unwanted);
+        return std::make_unique<ModelProcess>(*attempt, unwanted,
+                                              [directory] { return directory->written_files(); });
       } catch (const ActorDied& failure) {
         if (attempt + 1 == attempts.end())
           throw_failure(Error(ErrorKind::actor_died, earlier + failure.error().message));

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
@@ -16,7 +17,8 @@
 #include "actors/serve/process/python_files.h"
 #include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/registry.h"
-#include "core/config/kept_files.h"
+#include "actors/support/checked.h"
+#include "core/config/written_files.h"
 #include "troupe/errors.h"
 #include "troupe/metrics.h"
 
@@ -54,73 +56,82 @@ std::set<std::string> files_that_must_be_copies(const ModelVersion& version, Blo
   return out;
 }
 
-void restore_file(const fs::path& at, std::string_view text) {
+void restore_file(const fs::path& at, std::string_view text, std::vector<std::string>& created) {
   std::error_code missing;
   if (fs::file_size(at, missing) == text.size()) return;
   fs::create_directories(at.parent_path());
   if (!(std::ofstream(at) << text << std::flush))
     throw_failure(system_error(errno, "cannot write " + at.string()));
+  created.push_back(at);
+}
+
+// Removes the other directories of links whose blobs have been collected.
+void remove_dangling_versions(const fs::path& own) {
+  std::error_code failed, ignored;
+  for (fs::directory_iterator at(own.parent_path(), failed), end; !failed && at != end;
+       at.increment(failed)) {
+    auto dangles = [&](const fs::directory_entry& link) {
+      return !fs::exists(link.path(), ignored) && !ignored;
+    };
+    if (at->path() != own && std::ranges::any_of(fs::recursive_directory_iterator(*at, ignored), dangles))
+      fs::remove_all(*at, ignored);
+  }
 }
 
 }  // namespace
 
 ModelDirectory::ModelDirectory(ModelVersion version, Blobs blobs, std::string program)
-    : version_(std::move(version)), blobs_(std::move(blobs)), program_(std::move(program)) {}
+    : version_(std::move(version)),
+      blobs_(std::move(blobs)),
+      program_(std::move(program)),
+      path_(scratch_.path() + kScratchCopy) {}
 
 ModelDirectory::~ModelDirectory() {
-  keep_written_files();
+  if (auto kept = keep_written_files(scratch_.path(), "model"); !kept || !kept->empty()) {
+    std::string what = "the temporary directory of " + version_.name();
+    std::string why = kept ? *kept : "its written files remain in " + path_ + ": " + kept.error().message;
+    std::printf("warning: %s: %s\n", what.c_str(), why.c_str());
+    std::fflush(stdout);
+    telemetry::tell_end(what, why, false);
+  }
   if (lock_ >= 0) ::close(lock_);
 }
 
-void ModelDirectory::keep_written_files() const try {
-  std::set<std::string> written;
-  for (fs::recursive_directory_iterator at(path()), end; at != end; ++at) {
-    fs::path name = at->path().filename();
-    if (name == "__pycache__" || name == kProgram || name == fs::path(kPythonScript).parent_path()) {
-      at.disable_recursion_pending();
-    } else if (at->is_regular_file() && !at->is_symlink()) {
-      auto copy = restored_.find(at->path());
-      if (copy == restored_.end() || copy->second != at->last_write_time())
-        written.insert(at->path().lexically_relative(path()));
-    }
-  }
-  if (written.empty()) return;
-  auto kept = keep_files(path(), written, "model");
-  std::string what = "the temporary directory of " + version_.name();
-  std::string why = kept ? *kept + "; the next version starts without them, so use an absolute path for data"
-                         : "the files written there are lost: " + kept.error().message;
-  std::printf("warning: %s: %s\n", what.c_str(), why.c_str());
-  std::fflush(stdout);
-  telemetry::tell_end(what, why, false);
-} catch (const std::exception& error) {
-  std::printf("warning: cannot list the files that %s has written: %s\n", version_.model.c_str(),
-              error.what());
+std::vector<std::string> ModelDirectory::written_files() const {
+  return {std::from_range, checked(list_written_files(scratch_.path()))};
 }
 
 void ModelDirectory::restore() {
   std::lock_guard lock(mutex_);
   lock_against_cleaners();
-  restore_model();
-  if (program_.empty()) return restore_runner();
-  if (fs::path copy = fs::path(path()) / kProgram; !fs::exists(copy))
-    copy_blob(blobs_.path(find_file(version_.files, ".", program_)->blob), copy);
+  fs::create_directory(path_);
+  std::vector<std::string> created;
+  try {
+    restore_model(created);
+    restore_runner(created);
+  } catch (...) {
+    record_original_files(scratch_.path(), created);
+    throw;
+  }
+  record_original_files(scratch_.path(), created);
 }
 
 // systemd-tmpfiles skips a directory that has a BSD lock.
 void ModelDirectory::lock_against_cleaners() {
-  if (::mkdir(path().c_str(), 0700) != 0 && errno != EEXIST)
-    throw_failure(system_error(errno, "cannot create the directory " + path()));
+  const std::string& scratch = scratch_.path();
+  if (::mkdir(scratch.c_str(), 0700) != 0 && errno != EEXIST)
+    throw_failure(system_error(errno, "cannot create the directory " + scratch));
   // If a cleaner has removed the directory, another user can have created it again.
   struct stat status{};
-  if (::lstat(path().c_str(), &status) != 0 || !S_ISDIR(status.st_mode) || status.st_uid != ::geteuid())
-    throw_failure(Error(ErrorKind::unavailable, "the directory " + path() + " now belongs to another user"));
-  int before = std::exchange(lock_, ::open(path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (::lstat(scratch.c_str(), &status) != 0 || !S_ISDIR(status.st_mode) || status.st_uid != ::geteuid())
+    throw_failure(Error(ErrorKind::unavailable, "the directory " + scratch + " now belongs to another user"));
+  int before = std::exchange(lock_, ::open(scratch.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (lock_ >= 0) ::flock(lock_, LOCK_SH | LOCK_NB);
   if (before >= 0) ::close(before);
 }
 
 // The model may change, run and resolve the copies. Large files stay in the blob store.
-void ModelDirectory::restore_model() {
+void ModelDirectory::restore_model(std::vector<std::string>& created) {
   std::set<std::string> copies = files_that_must_be_copies(version_, blobs_);
   for (const ModelFile& file : version_.files) {
     fs::path at = model_file_path(path(), file);
@@ -132,14 +143,20 @@ void ModelDirectory::restore_model() {
       copy_blob(blobs_.path(file.blob), at);
     else
       fs::create_symlink(blobs_.path(file.blob), at);
-    restored_[at] = fs::last_write_time(at);
+    created.push_back(at);
   }
 }
 
-void ModelDirectory::restore_runner() const {
+void ModelDirectory::restore_runner(std::vector<std::string>& created) {
+  if (!program_.empty()) {
+    const fs::path copy = fs::path(path()) / kProgram;
+    if (fs::exists(copy)) return;
+    copy_blob(blobs_.path(find_file(version_.files, ".", program_)->blob), copy);
+    return created.push_back(copy);
+  }
   for (const auto& [name, text] : python_files())
-    restore_file((fs::path(path()) / kPythonScript).parent_path() / name, text);
-  for (const auto& [name, text] : added_) restore_file(fs::path(path()) / name, text);
+    restore_file((fs::path(path()) / kPythonScript).parent_path() / name, text, created);
+  for (const auto& [name, text] : added_) restore_file(fs::path(path()) / name, text, created);
 }
 
 void ModelDirectory::add_file(std::string_view path, std::string text) {
@@ -154,8 +171,9 @@ std::string ModelDirectory::stable_path() try {
   if (!has_cache && home == nullptr) return path();
   fs::path directory =
       (has_cache ? fs::path(cache) : fs::path(home) / ".cache") / "troupe" / "models" / version_.id;
-  fs::path temporary = directory / ("." + fs::path(path()).filename().string());
+  fs::path temporary = directory / ("." + fs::path(scratch_.path()).filename().string());
   std::lock_guard lock(mutex_);
+  remove_dangling_versions(directory);
   for (const ModelFile& file : version_.files) {
     fs::path link = model_file_path(directory, file);
     fs::create_directories(link.parent_path());

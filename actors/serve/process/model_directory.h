@@ -3,11 +3,11 @@
 // Owner: the function that starts them. Thread: any. Errors: Failure.
 #pragma once
 
-#include <filesystem>
 #include <map>
 #include <mutex>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "actors/serve/registry/model_version.h"
 #include "actors/support/directories/temporary.h"
@@ -25,11 +25,12 @@ class ModelDirectory {
 
   // `program` is the file to copy to kProgram. If it is empty, the directory gets the Python runner.
   ModelDirectory(ModelVersion version, Blobs blobs, std::string program);
-  ~ModelDirectory();  // Keeps the files that the replicas have written; see keep_files().
+  ~ModelDirectory();  // Keeps the files that the replicas have written; see keep_written_files().
   ModelDirectory(const ModelDirectory&) = delete;
   ModelDirectory& operator=(const ModelDirectory&) = delete;
 
-  const std::string& path() const { return directory_.path(); }
+  const std::string& path() const { return path_; }
+  std::vector<std::string> written_files() const;  // Returns their relative paths.
   // Creates the files that are missing. Call it before each start, because cleaners remove old files.
   void restore();
   // Makes restore() write this file too. Call it before the directory is shared.
@@ -40,16 +41,16 @@ class ModelDirectory {
 
  private:
   void lock_against_cleaners();
-  void keep_written_files() const;
-  void restore_model();
-  void restore_runner() const;
+  // These add the paths of the files that they create.
+  void restore_model(std::vector<std::string>& created);
+  void restore_runner(std::vector<std::string>& created);
 
   ModelVersion version_;
   Blobs blobs_;
   std::string program_;
   std::map<std::string, std::string> added_;
-  std::map<std::filesystem::path, std::filesystem::file_time_type> restored_;  // When each copy was made.
-  directories::TemporaryDirectory directory_;
+  directories::TemporaryDirectory scratch_;
+  std::string path_;
   std::mutex mutex_;
   int lock_ = -1;
 };

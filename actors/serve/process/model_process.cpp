@@ -149,8 +149,9 @@ void ModelProcess::generate(const std::string& request, const OnChunk& on_piece)
   }
 }
 
-ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token& unwanted)
-    : state_(std::make_unique<State>()) {
+ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token& unwanted,
+                           ListFiles written_files)
+    : state_(std::make_unique<State>()), written_files_(std::move(written_files)) {
   State& now = *state_;
   now.unwanted = unwanted;
   now.limits = options.limits;

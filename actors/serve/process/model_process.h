@@ -27,7 +27,7 @@ class ModelProcess final : public Worker {
  public:
   // Returns when the model has loaded, and otherwise throws with the program's output. The directory of the
   // shared memory and the socket is appended to the command.
-  ModelProcess(const ProcessOptions& options, const std::stop_token& unwanted);
+  ModelProcess(const ProcessOptions& options, const std::stop_token& unwanted, ListFiles written_files = {});
   ~ModelProcess() override;  // Gives the process a few seconds to exit by itself.
 
   const Signature& signature() const override;
@@ -36,10 +36,12 @@ class ModelProcess final : public Worker {
   bool has_ended() override;
   bool generates() const override;
   OpenPipe pipe() const override;
+  ListFiles written_files() const override { return written_files_; }
 
  private:
   struct State;
   std::unique_ptr<State> state_;
+  ListFiles written_files_;
 };
 
 }  // namespace troupe::serve

@@ -113,6 +113,9 @@ class PlacedReplica final : public Worker {
   bool generates() const override { return generates_; }
   std::shared_ptr<Engine> engine() const override { return engine_; }
   OpenPipe pipe() const override { return pipe_; }
+  ListFiles written_files() const override {
+    return [actor = actor()] { return actor.call<&Replica::written_files>().get(); };
+  }
   void expect_successor() override {
     if (!std::exchange(has_successor_, true)) handover_->announce();
   }

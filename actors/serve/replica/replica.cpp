@@ -133,6 +133,10 @@ void Replica::unload() {
 
 ReplicaLocation Replica::location() const { return {this_machine(), context().node_name()}; }
 
+std::vector<std::string> Replica::written_files() const {
+  return pool_ != nullptr ? pool_->written_files() : std::vector<std::string>();
+}
+
 Signature Replica::load(const std::string& record, const ModelOptions& options) {
   unload();
   Blobs blobs;

@@ -51,6 +51,7 @@ class Replica {
   // Restarts an engine that has exited, so it must be called regularly.
   ReplicaState state();
   ReplicaLocation location() const;
+  std::vector<std::string> written_files() const;
   // Resolves when the node is drained, with the milliseconds that remain. The actor then stays until it is
   // killed or this time is over.
   Future<std::int64_t> eviction();
@@ -81,4 +82,5 @@ inline constexpr auto troupe::actor<troupe::serve::Replica> =
                  &troupe::serve::Replica::generate, &troupe::serve::Replica::location,
                  &troupe::serve::Replica::unload, &troupe::serve::Replica::eviction,
                  &troupe::serve::Replica::forward, &troupe::serve::Replica::state,
-                 &troupe::serve::Replica::receive, &troupe::serve::Replica::send>();
+                 &troupe::serve::Replica::receive, &troupe::serve::Replica::send,
+                 &troupe::serve::Replica::written_files>();

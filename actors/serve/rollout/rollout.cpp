@@ -88,10 +88,7 @@ void Rollout::throw_if_unwanted() const {
 std::shared_ptr<Host> Rollout::reusable_host(const VersionShare& share) const {
   for (const auto* versions : {&previous_.versions, &previous_.shadows}) {
     for (const Served::Version& version : *versions) {
-      const Host& host = *version.host;
-      if (host.version().record == share.record && host.group().deployment().is_served_like(deployment_) &&
-          (share.file.empty() || share.file == host.options().choice.file))
-        return version.host;
+      if (version.host->can_serve(share, deployment_)) return version.host;
     }
   }
   return nullptr;

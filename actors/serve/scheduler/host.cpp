@@ -52,6 +52,11 @@ Host::Host(ModelGroup& group, const VersionShare& share, const Deployment& deplo
   if (deployment.batch_rows > 0) refuse_batching(description_.unbatched);
 }
 
+bool Host::can_serve(const VersionShare& share, const Deployment& update) const {
+  return version_.record == share.record && group_.deployment().is_served_like(update) &&
+         (share.file.empty() || share.file == options_.choice.file);
+}
+
 Host::~Host() {
   {
     std::lock_guard lock(mutex_);

@@ -61,6 +61,8 @@ class Host {
   // Its numbers of replicas are those at the time of the load.
   const Deployment& deployment() const { return deployment_; }
   const ModelOptions& options() const { return options_; }
+  // Returns whether it can serve this version of an updated deployment without a reload.
+  bool can_serve(const VersionShare& share, const Deployment& update) const;
   const Signature& signature() const { return model_->signature(); }
   Model& model() { return *model_; }  // Calls to it bypass the queue and the statistics.
   const ModelDescription& description() const { return description_; }

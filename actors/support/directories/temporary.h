@@ -1,5 +1,5 @@
-// A temporary directory that the destructor removes. The constructor also removes the directories that killed
-// processes have left behind. Thread: any.
+// A temporary directory that the destructor removes, unless it is a scratch directory that still has written
+// files (core/config/written_files.h). The constructor retires those of killed processes. Thread: any.
 #pragma once
 
 #include <string>

@@ -1,6 +1,7 @@
 // A copy of the program's directory, for a node that cannot access the sweep's directories.
 //
-// The worker owns it, and the copy is removed with it. One thread at a time may use it.
+// The worker owns it, and the copy is removed with it, except for the files that trials have written there.
+// One thread at a time may use it.
 #pragma once
 
 #include <string>
@@ -19,6 +20,9 @@ class ProgramCopy {
 
   // Points `plan` to the copy. Throws InvalidArgument if the program's directory is too large.
   ProgramCopy(const Handle<SweepController>& controller, Plan& plan);
+  ~ProgramCopy();
+  ProgramCopy(const ProgramCopy&) = delete;
+  ProgramCopy& operator=(const ProgramCopy&) = delete;
   // Returns the directory that replaces the sweep's directory on this node.
   const std::string& sweep_directory() const { return place_.path(); }
 

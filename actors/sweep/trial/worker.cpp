@@ -12,6 +12,7 @@
 #include "actors/sweep/trial/program_copy.h"
 #include "actors/sweep/trial/program_trial.h"
 #include "core/base/backoff.h"
+#include "core/config/kept_files.h"
 #include "troupe/context.h"
 #include "troupe/detail/give_way.h"
 #include "troupe/detail/keep_resources.h"
@@ -54,6 +55,8 @@ class Copies {
         if (tries < kMaxTransferAttempts && failure.error().kind != ErrorKind::invalid_argument) continue;
         std::string why = fmt::format("cannot copy the trial's files back from node {}: {}",
                                       context().node_name(), failure.error().message);
+        const std::filesystem::path files(own);
+        if (auto kept = keep_files(files.parent_path(), {files.filename()}, "trial")) why += "; " + *kept;
         std::fprintf(stderr, "trial %u: %s\n", trial.trial,
                      why.c_str());  // A trial that was already judged keeps its status.
         link.ended(Ending::failed, why);

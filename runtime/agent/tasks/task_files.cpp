@@ -10,9 +10,9 @@
 #include <fstream>
 #include <sstream>
 
+#include "core/config/written_files.h"
 #include "core/os/affinity.h"
 #include "core/text/utf8.h"
-#include "runtime/environment/spare_copies.h"
 
 namespace troupe::node_tasks {
 namespace {

@@ -22,6 +22,7 @@ import site
 import subprocess
 import sys
 import sysconfig
+import time
 import venv
 from collections.abc import Iterator
 from typing import Any, NoReturn
@@ -35,6 +36,9 @@ REQUIREMENTS_VARIABLE = "TROUPE_REQUIREMENTS_V1"
 INTERPRETER_VARIABLE = "TROUPE_INTERPRETER_V1"
 IMAGE_VARIABLE = "TROUPE_IMAGE_V1"
 MAX_DESCRIBED_BYTES = 32 << 10
+KEPT_ENVIRONMENTS = 16
+# A machine that shares the cache may be using an environment, and its processes cannot be seen from here.
+KEPT_SECONDS = 7 * 24 * 3600
 
 
 class InstallationFailed(Exception):
@@ -181,6 +185,34 @@ def create(
             raise InstallationFailed
 
 
+def is_in_use(directory: pathlib.Path) -> bool:
+    for process in pathlib.Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if any(
+                os.fsencode(directory) in (process / name).read_bytes() for name in ("cmdline", "environ")
+            ):
+                return True
+    return False
+
+
+def evict(cache: pathlib.Path) -> None:
+    """Removes the environments that were used least recently. Another process may be doing the same."""
+    with contextlib.suppress(OSError):
+        by_use = sorted(
+            (
+                (mark.stat().st_mtime, mark)
+                for mark in cache.glob("*/complete")
+                if not mark.parent.is_symlink()
+            ),
+            reverse=True,
+        )
+        for used, mark in by_use[KEPT_ENVIRONMENTS:]:
+            if time.time() - used > KEPT_SECONDS and not is_in_use(mark.parent):
+                mark.unlink()
+                shutil.rmtree(mark.parent)
+                mark.parent.with_suffix(".lock").unlink()
+
+
 def prepare(requirements: pathlib.Path, cache: pathlib.Path, variant: str, extras: list[str]) -> pathlib.Path:
     """Returns the environment's directory. Processes that start at the same time wait for one installation.
 
@@ -196,8 +228,11 @@ def prepare(requirements: pathlib.Path, cache: pathlib.Path, variant: str, extra
     directory = cache / digest.hexdigest()[:16]
     complete = directory / "complete"
     if complete.exists():
+        with contextlib.suppress(OSError):  # The cache may be read-only.
+            os.utime(complete)
         return directory
     cache.mkdir(parents=True, exist_ok=True)
+    evict(cache)
     with directory.with_suffix(".lock").open("w") as lock:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)

@@ -188,7 +188,11 @@ ActorOptions light() { return ActorOptions().light(); }
 
 const std::map<std::string, std::function<void()>>& durable_cases() {
   static const std::map<std::string, std::function<void()>> cases = {
-      {"durable_node", [] { killed(ActorOptions().durable(Durable().snapshot_every(300)), false); }},
+      {"durable_node",
+       [] {
+         killed(ActorOptions().durable(Durable().journal(JournalLocation::node()).snapshot_every(300)),
+                false);
+       }},
       {"durable_restart", restart},
       {"durable_light", [] { killed(light().durable(Durable()), true); }},
       {"durable_shared", [] { killed(ActorOptions().durable(Durable().journal(shared())), false); }},

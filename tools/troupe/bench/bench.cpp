@@ -88,7 +88,7 @@ Run add_bench(App& app) {
     else if (!far.empty())
       line = {hosts, far, troupe, bench, bench};
     else
-      line = {troupe, "run", "--local", bench};
+      line = {troupe, "run", "--local", "--forget", bench};
     for (auto& name : options->cases) line.push_back(name);
     if (options->json) line.push_back("--json");
     if (options->runs > 0) line.insert(line.end(), {"--runs", std::to_string(options->runs)});

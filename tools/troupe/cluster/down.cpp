@@ -42,7 +42,9 @@ int down(const Options& options) {
     if (!client.wait_for_end(0 * kj::SECONDS)) throw;
   }
   if (!client.wait_for_end(20 * kj::SECONDS))
-    throw Failed("the head is still running 20s after the shutdown request");
+    throw Failed(
+        "the head is still running 20s after the shutdown request; if it is copying the files of autoscaled "
+        "nodes, it exits when it has them, and its log names any obstacle");
   std::puts(options.head_only ? "the head has shut down; nodes and drivers are waiting for the next head"
                               : "the cluster has shut down");
   return kOk;

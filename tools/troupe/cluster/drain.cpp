@@ -77,10 +77,10 @@ void wait_for_journals(HeadClient& client, const std::string& node) {
     if (reply.getJournals() == 0) return;
     std::string journals = count_of(reply.getJournals(), "durable actor", "durable actors");
     auto now = std::chrono::steady_clock::now();
-    if (before == 0 && !reply.getIsStuck())
+    if (before == 0)
       std::fprintf(stderr, "moving the journals of %s from %s\n", journals.c_str(), node.c_str());
     if (std::exchange(before, reply.getJournals()) != reply.getJournals()) progress = now;
-    if (!reply.getIsStuck() && now - progress < kStall) continue;
+    if (now - progress < kStall) continue;
     throw Failed(
         fmt::format("node {0} still has the only copy of the state of {1}{2}{3}. Such actors do not run "
                     "until their journals have moved, or until `troupe drain {0} --undo`",

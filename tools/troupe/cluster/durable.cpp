@@ -1,11 +1,14 @@
 // troupe durable list|export|restore|resume|delete|retry|discard
 #include <fmt/core.h>
 
+#include <deque>
 #include <filesystem>
 
+#include "actors/support/checked.h"
+#include "core/cluster/flat_message.h"
+#include "core/control/state_transfer.h"
 #include "core/os/files.h"
 #include "runtime/durable/state_file.h"
-#include "runtime/process/state_transfer.h"
 #include "tools/client/table.h"
 #include "tools/client/views.h"
 #include "tools/troupe/cli/head_client.h"
@@ -60,10 +63,6 @@ std::vector<std::string> partitions_of(HeadClient& client, const std::string& ta
   return partitions;
 }
 
-std::string partition_file(const std::string& directory, std::size_t index, std::size_t count) {
-  return fmt::format("{}/partition-{}-of-{}.state", directory, index, count);
-}
-
 int list_durable(const DurableOptions& options) {
   HeadClient client(options.head);
   auto answer = durable_actors(client);
@@ -100,78 +99,74 @@ int list_durable(const DurableOptions& options) {
   return kOk;
 }
 
-// Returns the size of the state.
-std::size_t export_to_file(HeadClient& client, const std::string& actor, const std::string& path) {
-  auto file = FileReplacement::begin(path);
-  if (!file) throw Failed(file.error());
-  auto answer = send_for_actor(client, client.admin().exportStateRequest(), actor, kTransferTimeout);
-  Bytes state = client.wait(read_state(answer.getSource()), kTransferTimeout);
-  if (auto checked = decode_state_file(state); !checked)
-    throw Failed("the exported state " + checked.error().message);
-  if (auto written = file->append({reinterpret_cast<const char*>(state.data()), state.size()}); !written)
-    throw Failed(written.error());
-  if (auto written = file->commit(path); !written) throw Failed(written.error());
-  return state.size();
+std::string_view as_text(std::span<const std::byte> bytes) {
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
 int export_durable(const DurableOptions& options) {
   HeadClient client(options.head);
-  std::vector<std::string> partitions = partitions_of(client, options.actor);
-  std::size_t size = partitions.empty() ? export_to_file(client, options.actor, options.file) : 0;
-  // An export that fails halfway must not leave a mixture of old and new files.
-  std::error_code failure;
-  if (!partitions.empty() && !std::filesystem::create_directory(options.file, failure)) {
-    throw Failed(fmt::format("{} has keys, so its export is a new directory, and {} cannot be created: {}",
-                             one_line(options.actor), options.file,
-                             failure ? failure.message() : "it exists"));
+  FileReplacement file = checked(FileReplacement::begin(options.file));
+  auto answer =
+      send_for_actor(client, client.admin().exportServiceRequest(), options.actor, kTransferTimeout);
+  ServiceFile service{answer.getCluster().cStr()};
+  std::deque<std::pair<std::string, Bytes>> parts;
+  for (auto actor : answer.getActors()) {
+    const auto& [spec, state] = parts.emplace_back(
+        flatten_message(actor.getSpec()), client.wait(read_state(actor.getState()), kTransferTimeout));
+    service.actors.push_back({std::as_bytes(std::span(spec)), state});
   }
-  try {
-    for (std::size_t i = 0; i < partitions.size(); ++i)
-      size += export_to_file(client, partitions[i], partition_file(options.file, i, partitions.size()));
-  } catch (...) {
-    std::filesystem::remove_all(options.file, failure);
-    throw;
-  }
-  fmt::print("exported {} to {} ({} bytes)\n", one_line(options.actor), options.file, size);
+  const Bytes content = encode_service_file(service);
+  if (auto read = decode_service_file(content); !read)
+    throw Failed("the exported state " + read.error().message);
+  checked(file.append(as_text(content)));
+  checked(file.commit(options.file));
+  fmt::print("exported {} to {} ({}, {} bytes)\n", one_line(options.actor), options.file,
+             count_of(parts.size(), "actor", "actors"), content.size());
   return kOk;
 }
 
-Bytes read_exported_state(const std::string& path) {
-  auto content = read_file(path);
-  if (!content) throw Failed(content.error());
-  auto bytes = std::as_bytes(std::span(*content));
-  if (auto checked = decode_state_file(bytes); !checked) throw Failed(path + " " + checked.error().message);
-  return {bytes.begin(), bytes.end()};
-}
-
-void restore_state(HeadClient& client, const std::string& actor, const std::string& path, bool discards) {
-  auto request = client.admin().restoreStateRequest();
-  request.setSource(serve_state(read_exported_state(path)));
-  request.initConsent().setDiscards(discards);
-  auto answer = send_for_actor(client, kj::mv(request), actor, kTransferTimeout);
-  fmt::print("restored {} from {}{}{}\n", one_line(actor), path, answer.getNote().size() > 0 ? "; " : "",
-             answer.getNote().cStr());
+// Release 0.5 exported a keyed service as a directory, with a file for each partition.
+std::vector<std::string> files_of_export(const std::string& path, std::size_t partitions) {
+  if (std::error_code unknown; !std::filesystem::is_directory(path, unknown)) return {path};
+  if (partitions == 0)
+    throw Failed(
+        fmt::format("{} is a directory, which only the name of a service with keys can restore", path));
+  std::vector<std::string> files;
+  files.reserve(partitions);
+  for (std::size_t i = 0; i < partitions; ++i)
+    files.push_back(fmt::format("{}/partition-{}-of-{}.state", path, i, partitions));
+  return files;
 }
 
 int restore_durable(const DurableOptions& options) {
-  std::error_code unknown;
-  bool is_directory = std::filesystem::is_directory(options.file, unknown);
-  if (!is_directory) read_exported_state(options.file);
   HeadClient client(options.head);
-  std::vector<std::string> partitions = partitions_of(client, options.actor);
-  if (partitions.empty() == is_directory) {
-    throw Failed(is_directory
-                     ? fmt::format("{} is a directory, but {} is not the name of a service with keys",
-                                   options.file, one_line(options.actor))
-                     : fmt::format("{} has keys, so {} must be the directory of its export",
-                                   one_line(options.actor), options.file));
+  const std::size_t partitions = partitions_of(client, options.actor).size();
+  auto contents = std::make_shared<std::deque<std::string>>();
+  ServiceFile service;
+  for (const std::string& path : files_of_export(options.file, partitions)) {
+    auto part =
+        decode_service_file(std::as_bytes(std::span(contents->emplace_back(checked(read_file(path))))));
+    if (!part) throw Failed(path + " " + part.error().message);
+    service.cluster = part->cluster;
+    service.actors.append_range(part->actors);
   }
-  if (partitions.empty()) restore_state(client, options.actor, options.file, options.discards);
-  for (std::size_t i = 0; i < partitions.size(); ++i)
-    read_exported_state(partition_file(options.file, i, partitions.size()));
-  for (std::size_t i = 0; i < partitions.size(); ++i)
-    restore_state(client, partitions[i], partition_file(options.file, i, partitions.size()),
-                  options.discards);
+  if (service.actors.size() < partitions) {
+    throw Failed(fmt::format("{} has {} partitions, and {} has only {}", one_line(options.actor), partitions,
+                             options.file, count_of(service.actors.size(), "state", "states")));
+  }
+  auto request = client.admin().restoreServiceRequest();
+  request.setCluster(std::string(service.cluster).c_str());
+  request.initConsent().setDiscards(options.discards);
+  auto actors = request.initActors(static_cast<unsigned>(service.actors.size()));
+  for (unsigned i = 0; i < actors.size(); ++i) {
+    const auto& [spec, state] = service.actors[i];
+    if (!spec.empty())
+      read_flat_message<wire::ActorSpec>(as_text(spec), [&](auto read) { actors[i].setSpec(read); });
+    actors[i].setState(serve_state(state, contents));
+  }
+  auto answer = send_for_actor(client, kj::mv(request), options.actor, kTransferTimeout);
+  fmt::print("restored {} from {}{}{}\n", one_line(options.actor), options.file,
+             answer.getNote().size() > 0 ? "; " : "", answer.getNote().cStr());
   return kOk;
 }
 
@@ -222,21 +217,24 @@ Run add_durable_list(App& app) {
 
 Run add_durable_export(App& app) {
   auto options = add_actor_options(app);
-  app.add_option("FILE", options->file, "file to write, or a new directory for a service with keys")
-      ->required();
-  set_help(app, {.notes = {"The file includes every call that was acknowledged before the command started."},
-                 .examples = {"troupe durable export account account.state"}});
+  app.add_option("FILE", options->file, "file to write or replace")->required();
+  set_help(app,
+           {.notes = {"The file has the actor with all of its keys and durable children, as of one moment.",
+                      "It includes every call that was acknowledged before the command started."},
+            .examples = {"troupe durable export account account.state"}});
   return [options] { return export_durable(*options); };
 }
 
 Run add_durable_restore(App& app) {
   auto options = add_actor_options(app);
-  app.add_option("FILE", options->file, "file or directory that `troupe durable export` wrote")->required();
+  app.add_option("FILE", options->file, "file that `troupe durable export` wrote")->required();
   app.add_flag("--discard-unread-state", options->discards,
                "allow the actor's build to load only a part of the file");
   set_help(
       app,
       {.notes = {"The actor must exist and be of the same class. On a new cluster, run its program first.",
+                 "Children that were deleted since the export return, and those that were spawned since are "
+                 "deleted.",
                  "If its build cannot load the file, the actor keeps its state."},
        .examples = {"troupe durable restore account account.state"}});
   return [options] { return restore_durable(*options); };
@@ -275,8 +273,9 @@ Run add_durable_discard(App& app) {
 Run add_durable(App& app) {
   constexpr Command kCommands[] = {
       {"list", "list the durable actors, including stopped ones whose state is kept", add_durable_list},
-      {"export", "write the state of a durable actor to a file", add_durable_export},
-      {"restore", "replace the state of a durable actor with that in a file", add_durable_restore},
+      {"export", "write the state of a durable actor and its children to a file", add_durable_export},
+      {"restore", "replace the state of a durable actor and its children with that in a file",
+       add_durable_restore},
       {"resume", "run a stopped durable actor again, with the build that ran it last", add_durable_resume},
       {"delete", "terminate a durable actor and delete its state", add_durable_delete},
       {"retry", "send the undelivered messages that a durable actor keeps again", add_durable_retry},

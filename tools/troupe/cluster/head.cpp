@@ -28,6 +28,7 @@
 #include "gcs/store/redis_lease.h"
 #include "gcs/store/redis_process.h"
 #include "gcs/store/redis_store.h"
+#include "runtime/durable/state_file.h"
 #include "tools/config/fleet_file.h"
 #include "tools/config/fleet_providers.h"
 #include "tools/config/legacy_table.h"
@@ -46,6 +47,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::size_t kMostFormer = 100;  // addresses in the cluster file
+constexpr std::size_t kMaxExternalValueBytes = 24 << 20;
 constexpr auto kRedisCheck = 1 * kj::SECONDS;
 constexpr auto kOwnershipCheck = 500 * kj::MILLISECONDS;
 constexpr auto kLastPatience = 15 * kj::SECONDS;  // with a store that does not answer
@@ -64,6 +66,8 @@ struct Options {
   std::string autoscale;  // a file
   bool standby = false;
   int lifeline = -1;
+  bool keeps_only_durable = false, keeps_nothing = false;
+  std::string durable_refusal;
   int dashboard_port = 0;
   std::string dashboard_host = "127.0.0.1";
   bool tls = false;
@@ -250,9 +254,20 @@ int head(Options options) {
   server_options.address = bound.text();
   server_options.version = troupe::version();
   server_options.is_temporary = options.lifeline >= 0;
-  if (!server_options.is_temporary)
-    server_options.cluster_key = hash_of(std::filesystem::absolute(state).string()).substr(0, 16);
-  if (restored && !restored->cluster_key.empty()) server_options.cluster_key = restored->cluster_key;
+  server_options.keeps = options.keeps_nothing        ? gcs::KeptState::nothing
+                         : options.keeps_only_durable ? gcs::KeptState::durable_actors
+                                                      : gcs::KeptState::everything;
+  server_options.durable_refusal = options.durable_refusal;
+  server_options.earlier_cluster_id = restored && !restored->cluster_key.empty()
+                                          ? restored->cluster_key
+                                          : hash_of(std::filesystem::absolute(state).string()).substr(0, 16);
+  // A standby of an external store may lack the blobs, so that store holds all values that it can bear.
+  if (external_store) server_options.max_journal_value_bytes = kMaxExternalValueBytes;
+  server_options.read_exported_image = [](std::span<const std::byte> exported) {
+    auto file = decode_state_file(exported);
+    return file ? Result<std::span<const std::byte>>(file->image) : file.error();
+  };
+  server_options.log_archive = state + "/logs-1";
   server_options.restored = restored;
   server_options.backup_sources =
       std::make_shared<gcs::BackupSources>(backup_sources(address, state, options.certificates));
@@ -389,6 +404,9 @@ Run add_head(App& app) {
   add_certificate_options(app, options->certificates);
   app.add_option("--lifeline", options->lifeline, "descriptor of a pipe; the head exits when it closes")
       ->hide();
+  app.add_flag("--keep-only-durable", options->keeps_only_durable, "forget all but durable actors")->hide();
+  app.add_flag("--keep-nothing", options->keeps_nothing, "the state is removed with the head")->hide();
+  app.add_option("--refuse-durable", options->durable_refusal, "why no durable state can be kept")->hide();
   set_help(app, {.notes = {"A Redis URL has one of these forms:", "redis://[:password@]host[:port][/db]",
                            "redis+sentinel://host[:port][,host[:port]...]/master",
                            "With rediss instead of redis, the connection uses TLS."},

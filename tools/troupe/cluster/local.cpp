@@ -31,13 +31,12 @@ int wait_until_released(LocalCluster& cluster, ProcessWatcher& watcher) {
   }
 }
 
-int run_local_cluster(int nodes, const ResourceOptions& resources, bool is_current) {
+int run_local_cluster(int nodes, const ResourceOptions& resources, LocalCluster::State state) {
   (void)resources.resources();  // Reports invalid resources before anything starts.
   become_subreaper();
   ProcessWatcher watcher({SIGINT, SIGTERM, SIGHUP});
   ::signal(SIGPIPE, SIG_IGN);  // The cleanup must run even if the parent process has exited.
-  LocalCluster cluster(nodes, resources.arguments(),
-                       is_current ? LocalCluster::Whose::users : LocalCluster::Whose::programs);
+  LocalCluster cluster(nodes, resources.arguments(), state);
   std::printf("TROUPE_HEAD=%s\nTROUPE_TOKEN=%s\n", cluster.address().c_str(), cluster.token().hex().c_str());
   std::fflush(stdout);
   return wait_until_released(cluster, watcher);
@@ -56,7 +55,17 @@ Run add_local(App& app) {
   auto is_current = std::make_shared<bool>(false);
   app.add_flag("--current", *is_current,
                "let other commands of this user find the cluster, and keep its state");
-  return [nodes, resources, is_current] { return run_local_cluster(*nodes, *resources, *is_current); };
+  auto refuses_durable = std::make_shared<bool>(false);
+  app.add_flag(
+      "--no-durable", *refuses_durable,
+      "leave the kept durable actors to other programs, and refuse new ones that would have to be kept");
+  return [nodes, resources, is_current, refuses_durable] {
+    using enum LocalCluster::State;
+    return run_local_cluster(*nodes, *resources,
+                             *is_current        ? current
+                             : *refuses_durable ? refused
+                                                : durable);
+  };
 }
 
 }  // namespace troupe::tools

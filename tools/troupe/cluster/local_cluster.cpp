@@ -16,8 +16,9 @@
 #include "core/blobs/blob_directory.h"
 #include "core/config/find_cluster.h"
 #include "core/config/kept_files.h"
+#include "core/config/written_files.h"
 #include "core/os/process_tree.h"
-#include "runtime/agent/upload_scratch.h"
+#include "tools/troupe/cluster/local_state.h"
 #include "tools/troupe/command.h"
 
 namespace troupe::tools {
@@ -55,12 +56,7 @@ std::string kept_files_of(const std::filesystem::path& folder) {
 }
 
 void remove_folder(const std::filesystem::path& folder) {
-  bool has_all = true;
-  std::error_code error;
-  for (std::filesystem::directory_iterator at(folder / "nodes", error), end; !error && at != end;
-       at.increment(error))
-    has_all = rescue_written_files(at->path()) && has_all;
-  if (has_all) std::filesystem::remove_all(folder, error);
+  if (std::error_code ignored; keep_written_files_below(folder)) std::filesystem::remove_all(folder, ignored);
 }
 
 // Folders of runs that were killed before they could tidy up.
@@ -80,8 +76,8 @@ void remove_abandoned() {
 
 }  // namespace
 
-LocalCluster::LocalCluster(int nodes, const std::vector<std::string>& node_arguments, Whose whose)
-    : whose_(whose), token_(whose == Whose::users ? users_token() : fresh_token()) {
+LocalCluster::LocalCluster(int nodes, const std::vector<std::string>& node_arguments, State state)
+    : state_(state), token_(state == State::current ? users_token() : fresh_token()) {
   remove_abandoned();
   // These describe another cluster.
   for (const char* name : {kTlsAuthorityVariable, kTlsCertificateVariable, kTlsKeyVariable}) ::unsetenv(name);
@@ -97,8 +93,7 @@ LocalCluster::LocalCluster(int nodes, const std::vector<std::string>& node_argum
     lifeline_end_ = std::move(pipe->reader);
     lifeline_ = std::move(pipe->writer);
     members_.reserve(static_cast<std::size_t>(nodes) + 1);
-    address_ =
-        await_line(start("head", {"head", "--heartbeat-timeout", kHeartbeatTimeout}), "head: listening on ");
+    address_ = await_line(start("head", prepare_head()), "head: listening on ");
     for (int i = 1; i <= nodes; ++i) {
       std::vector<std::string> arguments = {
           "node", "--head", address_, "--name", "n" + std::to_string(i), "--head-timeout", "0"};
@@ -114,6 +109,26 @@ LocalCluster::LocalCluster(int nodes, const std::vector<std::string>& node_argum
 
 LocalCluster::~LocalCluster() { end(); }
 
+std::vector<std::string> LocalCluster::prepare_head() {
+  std::vector<std::string> arguments = {"head", "--heartbeat-timeout", kHeartbeatTimeout};
+  if (state_ == State::current) return arguments;
+  Result<LocalState> kept =
+      state_ == State::durable
+          ? claim_local_state()
+          : Error(ErrorKind::infeasible, "the program that has started it has no durable class");
+  if (!kept) {
+    arguments.emplace_back("--keep-nothing");
+    if (state_ != State::forgotten)
+      arguments.insert(arguments.end(), {"--refuse-durable", kept.error().message});
+    return arguments;
+  }
+  state_lock_ = std::move(kept->lock);
+  const std::string directory = std::filesystem::absolute(kept->directory);
+  std::filesystem::create_directory_symlink(directory + "/journals", folder_ + "/journals");
+  arguments.insert(arguments.end(), {"--keep-only-durable", "--state", directory});
+  return arguments;
+}
+
 LocalCluster::Member& LocalCluster::start(const std::string& name, std::vector<std::string> arguments) {
   auto out = open_pipe();
   if (!out) throw Failed(out.error());
@@ -126,7 +141,7 @@ LocalCluster::Member& LocalCluster::start(const std::string& name, std::vector<s
   options.arguments.insert(options.arguments.end(), arguments.begin(), arguments.end());
   options.arguments.insert(options.arguments.end(), {"--lifeline", std::to_string(kLifeline)});
   std::vector<std::string> own = {"TROUPE_TOKEN=" + token_.hex()};
-  if (whose_ == Whose::programs) own.push_back("TROUPE_HOME=" + folder_);
+  if (state_ != State::current) own.push_back("TROUPE_HOME=" + folder_);
   // The cluster is for a moment; models are the user's.
   if (auto blobs = blobs_path(); blobs) own.push_back("TROUPE_BLOBS=" + *blobs);
   own.push_back(std::string(kKeptFilesVariable) + "=" + kept_files_of(folder_));

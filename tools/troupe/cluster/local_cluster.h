@@ -17,13 +17,16 @@ namespace troupe::tools {
 
 class LocalCluster {
  public:
-  enum class Whose {
-    programs,
-    users
-  };  // users: it is the current cluster of this user, with all that it keeps
+  // What becomes of the head's state. See local_state.h.
+  enum class State {
+    durable,    // The durable actors are kept for the next such cluster, unless another one has them.
+    refused,    // It refuses durable actors that would outlive their program.
+    forgotten,  // It accepts them, and deletes them at its end.
+    current,    // It is the current cluster of this user, with all that it keeps.
+  };
 
   // Returns when all nodes have joined.
-  LocalCluster(int nodes, const std::vector<std::string>& node_arguments, Whose whose = Whose::programs);
+  LocalCluster(int nodes, const std::vector<std::string>& node_arguments, State state);
   ~LocalCluster();  // ends it and removes its folder
   LocalCluster(const LocalCluster&) = delete;
 
@@ -42,12 +45,14 @@ class LocalCluster {
     UniqueFd out;
     std::string line;  // what it has printed so far
   };
+  std::vector<std::string> prepare_head();
   Member& start(const std::string& name, std::vector<std::string> arguments);
   std::string await_line(Member& member, const std::string& start);
   std::string last_words(const std::string& name) const;
   void end();
 
-  Whose whose_;
+  State state_;
+  UniqueFd state_lock_;
   Token token_;
   std::string folder_, address_;
   UniqueFd lock_, lifeline_, lifeline_end_;

@@ -13,13 +13,13 @@
 #include <filesystem>
 #include <optional>
 
-#include "actors/support/directories/temporary.h"
 #include "core/auth/tls_settings.h"
 #include "core/base/backoff.h"
 #include "core/base/labels.h"
 #include "core/base/log.h"
 #include "core/config/head_connection.h"
 #include "core/config/home.h"
+#include "core/config/written_files.h"
 #include "core/control/kj_error.h"
 #include "core/control/rpc.h"
 #include "core/os/memory_use.h"
@@ -28,7 +28,6 @@
 #include "core/telemetry/scrape.h"
 #include "runtime/agent/job_owner.h"
 #include "runtime/agent/node_agent.h"
-#include "runtime/agent/upload_scratch.h"
 #include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
@@ -133,7 +132,7 @@ std::string default_state(const std::string& name) {
   }
   std::sort(ended.rbegin(), ended.rend());
   for (std::size_t i = kOldStates; i < ended.size(); ++i)
-    if (rescue_written_files(ended[i].second)) std::filesystem::remove_all(ended[i].second, bad);
+    if (keep_written_files_below(ended[i].second)) std::filesystem::remove_all(ended[i].second, bad);
   return all + "/" + (name.empty() ? "node" : name) + "." + std::to_string(::getpid());
 }
 
@@ -335,11 +334,7 @@ int node(Options options) {
   } catch (const kj::Exception& failure) {
     throw Failed(error_of(failure));
   }
-  try {
-    directories::TemporaryDirectory sweep;  // It removes those of the workers that had to be killed.
-  } catch (const std::exception& error) {
-    fmt::print(stderr, "warning: cannot remove the temporary directories of workers: {}\n", error.what());
-  }
+  retire_abandoned_directories();  // Workers may have had to be killed.
   return kOk;
 }
 

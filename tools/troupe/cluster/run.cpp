@@ -35,7 +35,7 @@ struct Options {
   std::optional<std::string> head;
   int nodes = 1;
   bool nodes_given = false;
-  bool local = false;
+  bool local = false, forgets = false;
   std::string timeline;
   ResourceOptions resources;
   std::vector<std::string> program;
@@ -152,7 +152,8 @@ int work(const Options& options, const std::string& path, std::optional<Cluster>
   UniqueFd signals = take_signals(set);
   std::optional<LocalCluster> local;
   if (!cluster) {
-    local.emplace(options.nodes, options.resources.arguments());
+    local.emplace(options.nodes, options.resources.arguments(),
+                  options.forgets ? LocalCluster::State::forgotten : LocalCluster::State::durable);
     cluster = Cluster{local->address(), local->token().hex()};
   }
   if (int number = interrupted(set); number != 0) return 128 + number;
@@ -214,13 +215,16 @@ Run add_run(App& app) {
                  .notes = {"Options must come before PROGRAM, which receives all later arguments.",
                            "The program finds the cluster through TROUPE_HEAD and TROUPE_TOKEN.",
                            "If no cluster is running, a temporary one is started for the program.",
-                           "--nodes and the resource options apply only to a temporary cluster."},
+                           "--nodes, --forget and the resource options apply only to a temporary cluster."},
                  .examples = {"troupe run ./my_program --epochs 10",
                               "troupe run --local --nodes 2 --cpus 4 ./my_program"}});
   add_head_option(app, options->head);
   auto* nodes =
       add_integer(app, options->nodes, {"--nodes", "N", "number of nodes in the temporary cluster"}, 1, 1000);
   app.add_flag("--local", options->local, "start a temporary cluster even if a cluster is running");
+  app.add_flag(
+      "--forget", options->forgets,
+      "start a temporary cluster without the durable actors of earlier runs, and keep none of its own");
   add_value(app, options->timeline,
             {"--timeline", "FILE", "output file for a timeline trace of the program", "no trace"});
   options->resources.add_to(app);

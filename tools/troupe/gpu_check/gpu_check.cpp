@@ -179,7 +179,7 @@ class GpuCheck {
     std::vector<std::string> command = {own_executable(), "gpu-check", "--actors",
                                         fmt::format("--kills={}", options_.actors.kills),
                                         fmt::format("--seed={}", options_.actors.first_seed)};
-    if (!options_.cluster) command.insert(command.begin(), {own_executable(), "run", "--local"});
+    if (!options_.cluster) command.insert(command.begin(), {own_executable(), "run", "--local", "--forget"});
     std::vector<std::string> others;
     int status = report_.run(command, minutes(15 + options_.actors.kills), [&](const std::string& line) {
       if (line.starts_with(kRowPrefix))

@@ -44,7 +44,7 @@ struct DeployOptions {
   std::string app_directory;
   std::vector<std::string> ignore;
   GatewayRequest gateway;
-  bool json = false;
+  bool json = false, leaves_files = false;
 };
 
 // A program or a data file in the working directory often has the name of the model.
@@ -167,11 +167,8 @@ serve::Deployment deployment_of(const Source& source, const ControllerView& exis
 }
 
 Handle<Controller> controller() {
-  return spawn<Controller>(ActorOptions()
-                               .name(serve::kControllerName)
-                               .get_or_create()
-                               .detached()
-                               .durable(Durable().journal(JournalLocation::store())));
+  return spawn<Controller>(
+      ActorOptions().name(serve::kControllerName).get_or_create().detached().durable(Durable()));
 }
 
 // Gateways and replicas elsewhere fetch the files from the head.
@@ -333,7 +330,9 @@ int deploy(const DeployOptions& options) {
                                            RuntimeOptions().head(options.head.value_or("")));
   auto all = controller();
   connect_to(all);
-  serve::Deployment deployment = deployment_of(source, all.call<&Controller::view>().get());
+  const ControllerView before = all.call<&Controller::view>().get();
+  serve::Deployment deployment = deployment_of(source, before);
+  if (!options.leaves_files) refuse_to_leave_files(before, deployment);
   {
     HeadClient client(options.head);
     open_gateways(client, all, options.gateway);
@@ -409,6 +408,8 @@ Run add_deploy(App& app) {
   add_repeated(
       app, options->gateway.nodes,
       {"--node", "NAME", "node that runs a gateway", "a node that has a gateway, or one that accepts work"});
+  app.add_flag("--leave-files", options->leaves_files,
+               "update an application even if the new version starts without the files that it has written");
   app.add_flag("--json", options->json, "print JSON");
   set_help(
       app,

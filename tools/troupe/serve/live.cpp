@@ -2,9 +2,13 @@
 
 #include <fmt/core.h>
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <cstdio>
 #include <functional>
+#include <ranges>
+#include <set>
 #include <thread>
 
 #include "tools/client/table.h"
@@ -77,6 +81,30 @@ void connect_to(const Handle<serve::Controller>& controller) {
   await_controller(controller.take_over(TakeOverOptions().replay_journal()));
   serve::ControllerView view = await_controller(controller.call<&serve::Controller::view>());
   for (const serve::GatewayStatus& gateway : view.gateways) restart_gateway(controller, gateway);
+}
+
+void refuse_to_leave_files(const serve::ControllerView& view, const serve::Deployment& update) {
+  constexpr std::size_t kMaxNamedFiles = 10;
+  std::set<std::string> files;
+  for (const serve::GatewayStatus& gateway : view.gateways) {
+    if (is_lost(gateway)) continue;
+    try {
+      auto actor = find<serve::Gateway>(gateway.actor).with(CallOptions().timeout(kGatewayTimeout));
+      files.merge(actor.call<&serve::Gateway::files_left_by>(update).get());
+    } catch (const Failure& failure) {
+      // An update is how a broken deployment is repaired, and its node keeps the files in any case.
+      fmt::print(stderr, "warning: cannot ask the gateway on node {} for written files: {}\n", gateway.node,
+                 failure.what());
+    }
+  }
+  if (files.empty()) return;
+  throw Failed(fmt::format(
+      "{0} was not updated, because the new version would start without the files that it has written to its "
+      "directory: {1}{2}. To move them out of the way, pass --leave-files, or run `troupe serve delete {0}` "
+      "first; `troupe files fetch` then copies them. Data at an absolute path stays across updates",
+      update.name,
+      one_line(fmt::format("{}", fmt::join(files | std::views::take(kMaxNamedFiles), ", ")), 2000),
+      files.size() > kMaxNamedFiles ? fmt::format(" and {} more", files.size() - kMaxNamedFiles) : ""));
 }
 
 serve::ControllerView wait_until_live(const Handle<serve::Controller>& controller, const std::string& name,

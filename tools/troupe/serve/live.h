@@ -16,6 +16,9 @@ inline constexpr std::chrono::seconds kGatewayTimeout{60};
 // the current one, and then its gateways, one at a time.
 void connect_to(const Handle<serve::Controller>& controller);
 
+// Throws Failed if the update would replace an application that has written files to its directory.
+void refuse_to_leave_files(const serve::ControllerView& view, const serve::Deployment& update);
+
 // Waits until the deployment serves on all nodes that respond, and prints its progress and its warnings. The
 // gateways that respond come first in the result.
 serve::ControllerView wait_until_live(const Handle<serve::Controller>& controller, const std::string& name,

@@ -32,7 +32,7 @@ struct ServeOptions {
   std::optional<std::string> head;
   std::string name, node;
   std::uint32_t replicas = 1;
-  bool json = false;
+  bool json = false, leaves_files = false;
 };
 
 // Connects to a running cluster. Without one, there are no deployments to inspect.
@@ -275,6 +275,9 @@ int scale(const ServeOptions& options) {
 
 int roll_back(const ServeOptions& options) {
   Visit visit(options);
+  if (auto previous = visit.controller.call<&Controller::previous>(options.name).get();
+      previous && !options.leaves_files)
+    refuse_to_leave_files(visit.controller.call<&Controller::view>().get(), *previous);
   auto generation = visit.controller.call<&Controller::roll_back>(options.name).get();
   record_action(options.head, "roll back", "deployment " + options.name);
   if (!visit.controller.call<&Controller::view>().get().gateways.empty())
@@ -302,13 +305,23 @@ int stop(const ServeOptions& options) {
   return kOk;
 }
 
-template <int (*F)(const ServeOptions&)>
-Run add_named(App& app) {
+std::shared_ptr<ServeOptions> add_deployment_name(App& app) {
   auto options = std::make_shared<ServeOptions>();
   app.add_option("NAME", options->name, "name of the deployment")->required();
   add_head_option(app, options->head);
   set_help(app, {.examples = {command_path(app) + " digits"}});
-  return [options] { return F(*options); };
+  return options;
+}
+
+Run add_rollback(App& app) {
+  auto options = add_deployment_name(app);
+  app.add_flag("--leave-files", options->leaves_files,
+               "roll back an application that has written files to its directory");
+  return [options] { return roll_back(*options); };
+}
+
+Run add_serve_delete(App& app) {
+  return [options = add_deployment_name(app)] { return remove(*options); };
 }
 
 Run add_scale(App& app) {
@@ -344,8 +357,8 @@ Run add_serve(App& app) {
       {"deploy", "deploy a model or update a deployment", add_deploy},
       {"status", "show the deployments and the gateway addresses", add_serve_status},
       {"scale", "set the number of replicas of a deployment", add_scale},
-      {"rollback", "roll a deployment back to its previous version", add_named<roll_back>},
-      {"delete", "delete a deployment", add_named<remove>},
+      {"rollback", "roll a deployment back to its previous version", add_rollback},
+      {"delete", "delete a deployment", add_serve_delete},
       {"stop", "stop the gateways", add_stop},
   };
   set_help(app, {.examples = {"troupe serve deploy digits", "troupe serve status"}});

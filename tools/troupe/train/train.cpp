@@ -125,6 +125,7 @@ int start_training(const TrainOptions& options, std::vector<std::string> overrid
     overrides.push_back(fmt::format("parallel.cpus={}", chosen.cpus.value_or(1)));
     overrides.push_back(fmt::format("parallel.gpus={}", chosen.gpus.value_or(0)));
   }
+  arguments.emplace_back("--forget");  // A training must not keep the durable actors of other programs busy.
   // The trial already holds its resources, so its ranks run on a private cluster that has exactly those.
   if (std::getenv("TROUPE_TRIAL_CPUS") != nullptr) {
     arguments.insert(arguments.end(),

@@ -38,19 +38,16 @@ class StoreJournalTest : public ::testing::Test {
   ~StoreJournalTest() noexcept override {}  // its members' may throw, gtest's must not
 
  protected:
-  void open(kj::Duration patience) {
+  void open() {
     plane_.use_session(kj::heap<Session>(breaks_));
     JournalOwner owner;
     owner.actor = 1;
     owner.incarnation = 1;
     std::shared_ptr<Journal> journal;
-    StoreJournal::open(
-        loop_, plane_, owner,
-        [&](Result<OpenedJournal> opened) {
-          ASSERT_TRUE(opened) << opened.error().describe();
-          journal = std::move(opened->journal);
-        },
-        patience);
+    StoreJournal::open(loop_, plane_, owner, [&](Result<OpenedJournal> opened) {
+      ASSERT_TRUE(opened) << opened.error().describe();
+      journal = std::move(opened->journal);
+    });
     wait_until([&] { return journal != nullptr; });
     journal_ = std::move(journal);
   }
@@ -73,21 +70,12 @@ class StoreJournalTest : public ::testing::Test {
   std::shared_ptr<Listener> listener_ = std::make_shared<Listener>();
 };
 
-TEST_F(StoreJournalTest, AnOutageWithinThePatienceOnlyDelays) {
-  open(kj::HOURS);
+TEST_F(StoreJournalTest, AnOutageOnlyDelays) {
+  open();
   breaks_ = 3;
   append();
   wait_until([&] { return listener_->appended == 1; });
   EXPECT_TRUE(listener_->stalled.empty());
-}
-
-TEST_F(StoreJournalTest, AConnectionThatStaysBrokenIsTold) {
-  open(0 * kj::SECONDS);
-  breaks_ = 1;
-  append();
-  wait_until([&] { return listener_->appended == 1; });
-  ASSERT_EQ(listener_->stalled.size(), 1u);
-  EXPECT_EQ(listener_->stalled[0].kind, ErrorKind::unavailable);
 }
 
 }  // namespace
