@@ -1,7 +1,6 @@
 #include "core/config/cluster_file.h"
 
 #include <fmt/core.h>
-#include <signal.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -11,6 +10,7 @@
 #include "core/config/home.h"
 #include "core/config/host_id.h"
 #include "core/os/files.h"
+#include "core/os/process.h"
 
 namespace troupe {
 namespace {
@@ -19,16 +19,7 @@ std::string path_in(const std::string& home) { return home + "/cluster"; }
 
 }  // namespace
 
-bool ClusterFile::head_may_run() const {
-  if (host_id != troupe::host_id()) return true;
-  if (::kill(head_pid, 0) != 0 && errno != EPERM) return false;
-  // One that has died and was not reaped yet (state Z, after the name in parentheses) answers signals too.
-  std::ifstream stat("/proc/" + std::to_string(head_pid) + "/stat");
-  std::string line;
-  std::getline(stat, line);
-  auto name_end = line.rfind(')');
-  return name_end == line.npos || line.compare(name_end, 3, ") Z") != 0;
-}
+bool ClusterFile::head_may_run() const { return host_id != troupe::host_id() || !has_exited(head_pid); }
 
 Result<void> write_cluster_file(const std::string& home, const ClusterFile& file) {
   std::string former;

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <csignal>
 #include <cstdlib>
 #include <filesystem>
 #include <map>
@@ -13,6 +12,7 @@
 #include "core/base/log.h"
 #include "core/config/kept_files.h"
 #include "core/os/files.h"
+#include "core/os/process.h"
 #include "core/text/strings.h"
 
 namespace troupe {
@@ -137,7 +137,7 @@ void retire_abandoned_directories() {
   for (fs::directory_iterator at(parent, failed), end; !failed && at != end; at.increment(failed)) {
     const std::string name = at->path().filename();
     const int pid = name.starts_with(prefix) ? std::atoi(name.c_str() + prefix.size()) : 0;
-    if (pid <= 0 || ::kill(pid, 0) == 0 || errno != ESRCH) continue;
+    if (pid <= 0 || !has_exited(pid)) continue;
     // The renaming keeps two processes from dividing the files between them.
     const std::string own = parent / fmt::format("{}{}{}", prefix, ::getpid(), name.substr(name.rfind('-')));
     struct stat info{};

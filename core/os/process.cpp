@@ -158,6 +158,14 @@ std::string first_line_of_executable(const SpawnOptions& options) {
   return std::string(start.substr(0, start.find('\n')));
 }
 
+// The letter follows the name, which is in parentheses and may contain any character.
+char state_letter(const std::string& directory) {
+  std::string line;
+  std::getline(std::ifstream(directory + "/stat"), line);
+  auto name_end = line.rfind(") ");
+  return name_end == line.npos ? '?' : line[name_end + 2];
+}
+
 }  // namespace
 
 Result<pid_t> spawn_process(const SpawnOptions& options) {
@@ -269,17 +277,20 @@ std::string own_executable() {
 
 int threads_of_this_process() { return std::max(1, status_field("self", "Threads:")); }
 
+bool has_exited(pid_t pid) {
+  if (::kill(pid, 0) != 0 && errno == ESRCH) return true;
+  return state_letter("/proc/" + std::to_string(pid)) == 'Z';
+}
+
 bool is_traced(pid_t pid) { return status_field(std::to_string(pid), "TracerPid:") > 0; }
 
 bool is_dumping_core(pid_t pid) { return status_field(std::to_string(pid), "CoreDumping:") > 0; }
 
 MainThread main_thread(pid_t pid) {
-  std::string folder = "/proc/" + std::to_string(pid), state;
+  std::string folder = "/proc/" + std::to_string(pid);
   MainThread out;
   std::ifstream(folder + "/schedstat") >> out.ran;
-  std::getline(std::ifstream(folder + "/stat"), state);
-  auto name_end = state.rfind(") ");
-  out.runnable = name_end != state.npos && state.compare(name_end, 3, ") R") == 0;
+  out.runnable = state_letter(folder) == 'R';
   return out;
 }
 
@@ -290,12 +301,9 @@ std::string describe_threads(pid_t pid) {
   int shown = 0;
   for (std::filesystem::directory_iterator at(task, bad), end; !bad && at != end && shown < kMost;
        at.increment(bad), ++shown) {
-    std::string state, waits_in;
-    std::getline(std::ifstream(at->path() / "stat"), state);
+    std::string waits_in;
     std::getline(std::ifstream(at->path() / "wchan"), waits_in);
-    auto name_end = state.rfind(") ");
-    out += (out.empty() ? "" : ", ") + at->path().filename().string() + " " +
-           (name_end == state.npos ? "?" : state.substr(name_end + 2, 1)) +
+    out += (out.empty() ? "" : ", ") + at->path().filename().string() + " " + state_letter(at->path()) +
            (waits_in.empty() || waits_in == "0" ? "" : " " + waits_in);
   }
   return out;

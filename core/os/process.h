@@ -54,6 +54,8 @@ Result<std::string> find_program(const std::string& program);
 // The path that this process was executed from. After an upgrade, the file there is the new build.
 std::string own_executable();
 
+// Returns true only if it is certain that no process with this ID is running. A zombie has exited.
+bool has_exited(pid_t pid);
 // Whether a debugger holds it.
 bool is_traced(pid_t pid);
 // Whether it has crashed and the kernel is writing its memory to a file.

@@ -89,6 +89,7 @@ kj::Promise<void> AdminServant::jobs(JobsContext context) {
 kj::Promise<void> AdminServant::actors(ActorsContext context) {
   auto params = context.getParams();
   JobId job{params.getJob()};
+  if (params.getOnlyDurable()) head().require_durable_state();
   std::vector<const ActorRecord*> all;
   for (const auto& [id, record] : head().core().actors()) {
     if (params.getOnlyDurable() && (!record.spec->durability || record.is_deleted())) continue;

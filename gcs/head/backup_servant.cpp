@@ -59,11 +59,7 @@ kj::Promise<void> AdminServant::backup(BackupContext context) {
   const HeadServer::Options& options = head().options();
   if (!options.backup_sources || !options.token)
     return kj_exception(Error(ErrorKind::invalid_argument, "this head has no state that can be backed up"));
-  if (!options.durable_refusal.empty()) {
-    return kj_exception(
-        Error(ErrorKind::infeasible,
-              "this temporary cluster has no durable state to back up, because " + options.durable_refusal));
-  }
+  head().require_durable_state();
   audit("backup", "cluster");
   BackupManifest manifest{head().now(), options.version, head().cluster_id()};
   manifest.omissions = {"blobs and checkpoints in S3, and the files of jobs, sweeps and trainings",

@@ -176,6 +176,13 @@ ProgramFiles& HeadState::program_files(JobId job) {
   return program_files_.try_emplace(owner, *this, owner).first->second;
 }
 
+void HeadState::require_durable_state() const {
+  if (const std::string& why = options().durable_refusal; !why.empty()) {
+    kj::throwFatalException(kj_exception(
+        Error(ErrorKind::infeasible, "this temporary cluster has no durable state, because " + why)));
+  }
+}
+
 void HeadState::refuse_if_overloaded() const {
   if (closed_)
     kj::throwFatalException(kj_exception(Error(ErrorKind::unavailable, "the head is shutting down")));

@@ -66,6 +66,8 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
     return ask(std::forward<Make>(make), [](const Answer&) {});
   }
   void refuse_if_overloaded() const;  // throws
+  // Throws if this is a temporary cluster that could not get the durable state of TROUPE_HOME.
+  void require_durable_state() const;
 
   // Peers, as in Connections.
   void add_node(NodeId id, wire::Agent::Client agent) { peers_.add_node(id, kj::mv(agent)); }

@@ -70,7 +70,10 @@ RouteTable::~RouteTable() = default;
 
 Route& RouteTable::of(ActorId actor) {
   auto& slot = routes_[actor];
-  if (!slot) slot = std::make_unique<Route>(actor);
+  if (!slot) {
+    slot = std::make_unique<Route>(actor);
+    has_had_routes_.store(true, std::memory_order_release);
+  }
   return *slot;
 }
 
@@ -212,7 +215,6 @@ void RouteTable::dispatch(Route& route, CallSource& source, const CallRequest& r
   auto call = std::make_unique<QueuedCall>();
   call->number = number;
   call->request = request;
-  if (state == nullptr) has_ever_told_.store(true, std::memory_order_release);
   scratch_.clear();
   scratch_.set_sharing(false);
   source.encode(scratch_);
@@ -262,7 +264,6 @@ CallNumber RouteTable::number(Route& route, QueuedCall& call) {
 void RouteTable::submit_encoded(Route& route, std::unique_ptr<QueuedCall> call) {
   CallState* state = call->state.get();
   if (state != nullptr && state->done()) return;
-  if (call->is_tell()) has_ever_told_.store(true, std::memory_order_release);
   // As catch_up(), but this is a task itself, and those behind it keep their order.
   if (route.state == Route::open && (lane_.behind() || route.peer->is_unread()))
     read(*route.peer, lane_.behind());

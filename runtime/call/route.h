@@ -145,13 +145,13 @@ class RouteTable {
   // Lets the calls that have been sent to an actor run after this process has exited.
   struct Handover {
     std::size_t left = 0;  // The calls and bytes that are outstanding, which falls while there is progress.
-    bool has_unsent = false;       // Some calls would be lost now.
+    bool has_unsent = false;       // Some calls would be lost now. untold() covers the one-way messages.
     bool has_unconfirmed = false;  // A durable actor has yet to run some.
   };
   Handover hand_over(ActorId actor, std::uint64_t end);  // `end` is as for unconfirmed().
   std::vector<ActorId> actors() const;                   // Those that have a route.
   // Any thread may ask whether one of these lists can have an entry.
-  bool has_ever_told() const { return has_ever_told_.load(std::memory_order_acquire); }
+  bool has_had_routes() const { return has_had_routes_.load(std::memory_order_acquire); }
   // Returns whether any call or message is still waiting or in flight.
   bool has_pending_calls() const;
 
@@ -256,7 +256,7 @@ class RouteTable {
   std::map<PlaceKey, LinkEntry> links_;
   std::pair<ActorId, std::uint32_t> heard_;  // the incarnation of whose end a callee has told last
   Writer scratch_;
-  std::atomic<bool> has_ever_told_ = false;
+  std::atomic<bool> has_had_routes_ = false;
 };
 
 inline ActorId sender_of(std::span<const Hop> chain) {

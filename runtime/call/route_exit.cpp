@@ -48,11 +48,13 @@ RouteTable::Handover RouteTable::hand_over(ActorId actor, std::uint64_t end) {
     return call.request.method < kFirstBuiltIn && call.request.credit == 0 &&
            !(call.state && call.state->is_canceled_at_exit());
   };
-  auto unsent = static_cast<std::size_t>(
-      std::ranges::count_if(route.waiting, [&](const auto& entry) { return has_effect(*entry.second); }));
+  auto is_unsent_call = [&](const auto& entry) {
+    return !entry.second->is_tell() && has_effect(*entry.second);
+  };
+  auto unsent = static_cast<std::size_t>(std::ranges::count_if(route.waiting, is_unsent_call));
   if (route.held) unsent += route.held->size();
   if (route.state == Route::open && route.in_flight > 0) unsent += route.peer->release(route);
-  Handover out{.left = unsent + route.in_flight, .has_unsent = unsent > 0};
+  Handover out{.left = unsent + route.waiting.size() + route.in_flight, .has_unsent = unsent > 0};
   if (route.durable) {
     route.outstanding.each([&](OutstandingCall& call) {
       out.has_unconfirmed |= call.number < end && has_effect(static_cast<QueuedCall&>(call));

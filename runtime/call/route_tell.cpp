@@ -51,10 +51,7 @@ std::uint32_t incarnation_here(Lane& lane, ActorId actor) {
 
 void RouteTable::tell_sent(Route& route, const CallRequest& request, std::span<const Hop> chain) {
   if (request.ping == CallRequest::kNoPing) return;
-  if (!route.tells) {
-    route.tells = std::make_unique<Tells>();
-    has_ever_told_.store(true, std::memory_order_release);
-  }
+  if (!route.tells) route.tells = std::make_unique<Tells>();
   route.tells->method = request.ping;
   ActorId sender = sender_of(chain);
   route.tells->count.sent({sender, incarnation_here(lane_, sender)});

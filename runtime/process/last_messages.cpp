@@ -50,18 +50,29 @@ struct OwnPending {
   std::uint64_t end = 0;  // The calls from this number on were made during the exit, by other threads.
 };
 
-OwnPending hand_over_calls(Lane& lane, std::uint64_t end, const std::function<bool(ActorId)>& ends_with_us) {
+OwnPending hand_over_own(Lane& lane, std::uint64_t end, const std::function<bool(ActorId)>& ends_with_us) {
   OwnPending own{.messages = pending_messages_of(lane, UINT64_MAX),
                  .end = end != 0 ? end : lane.next_call_number()};
-  own.messages.drop_receivers_if(ends_with_us);
-  for (ActorId actor : lane.routes().actors()) {
-    if (ends_with_us(actor)) continue;
-    RouteTable::Handover handover = lane.routes().hand_over(actor, own.end);
-    if (handover.has_unsent || handover.has_unconfirmed) own.left += handover.left;
-    if (handover.has_unsent) own.messages.unsent.insert(actor);
-    if (handover.has_unconfirmed) own.messages.unconfirmed.insert(actor);
-  }
+  own.left = hand_over_calls(lane, own.end, ends_with_us, own.messages);
   return own;
+}
+
+bool ask_head(Participant& participant, auto question, ActorId actor) {
+  return wait_for_answer<bool>(Clock::now() + kHeadTimeout,
+                               [&](const auto& answer) { (participant.*question)(actor, answer); });
+}
+
+// An actor takes calls only after its constructor, which may take any time, so that moves the limit.
+bool should_give_up(Participant& participant, const PendingMessages& pending, Clock::time_point& limit) {
+  if (Clock::now() < limit) return false;
+  auto starting = std::ranges::find_if(pending.unsent, [&](ActorId actor) {
+    return ask_head(participant, &Participant::ask_if_starting, actor);
+  });
+  if (starting == pending.unsent.end()) return true;
+  log(Level::warning, fmt::format("waiting for actor {} to start, because this program's last calls go to it",
+                                  to_string(*starting)));
+  limit = Clock::now() + kFlushTimeout;
+  return false;
 }
 
 }  // namespace
@@ -73,10 +84,6 @@ void LastMessages::outlives_driver(ActorId actor) {
 
 PendingMessages LastMessages::flush_own(Participant& participant) {
   Lane& lane = *participant.lanes().front();
-  auto ask_head = [&](auto question, ActorId actor) {
-    return wait_for_answer<bool>(Clock::now() + kHeadTimeout,
-                                 [&](const auto& answer) { (participant.*question)(actor, answer); });
-  };
   std::set<ActorId> ending;  // Those actors of other processes that end with the program.
   // The question is repeated, because an actor's handle can arrive before the head knows of its spawn.
   auto next_question = Clock::now();
@@ -90,26 +97,19 @@ PendingMessages LastMessages::flush_own(Participant& participant) {
     };
     auto look = [&](const auto& answer) {
       lane.post_function(
-          [&lane, end = own.end, ends_with_us, answer] { answer(hand_over_calls(lane, end, ends_with_us)); });
+          [&lane, end = own.end, ends_with_us, answer] { answer(hand_over_own(lane, end, ends_with_us)); });
     };
     std::size_t before = std::exchange(own, wait_for_answer<OwnPending>(limit + kHeadTimeout, look)).left;
     if (own.messages.is_settled()) return own.messages;
     if (Clock::now() >= next_question) {
       for (ActorId actor : std::array{own.messages.unsent, own.messages.unconfirmed} | std::views::join)
-        if (spawner_of(actor) != participant.self() && ask_head(&Participant::ask_if_ending, actor))
+        if (spawner_of(actor) != participant.self() &&
+            ask_head(participant, &Participant::ask_if_ending, actor))
           ending.insert(actor);
       next_question = Clock::now() + std::chrono::milliseconds(100);
     }
     if (own.left < before) limit = Clock::now() + kFlushTimeout;
-    if (Clock::now() < limit) continue;
-    // An actor takes calls only after its constructor, which may take any time.
-    auto starting = std::ranges::find_if(
-        own.messages.unsent, [&](ActorId actor) { return ask_head(&Participant::ask_if_starting, actor); });
-    if (starting == own.messages.unsent.end()) return own.messages;
-    log(Level::warning,
-        fmt::format("waiting for actor {} to start, because this program's last calls go to it",
-                    to_string(*starting)));
-    limit = Clock::now() + kFlushTimeout;
+    if (should_give_up(participant, own.messages, limit)) return own.messages;
   }
 }
 
@@ -121,7 +121,8 @@ void LastMessages::flush(Participant& participant) {
     });
   };
   PendingMessages pending = of_workers();
-  for (auto limit = Clock::now() + kFlushTimeout; !pending.is_settled() && Clock::now() < limit;) {
+  for (auto limit = Clock::now() + kFlushTimeout;
+       !pending.is_settled() && !should_give_up(participant, pending, limit);) {
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
     pending = of_workers();
   }

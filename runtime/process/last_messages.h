@@ -1,4 +1,4 @@
-// Delays a driver's exit for its last calls, and for the last one-way messages from it and its workers, to
+// Delays a driver's exit for the last calls and one-way messages from it and its workers to
 // actors whose state outlives it. They stay in their senders until their actor has been located or created.
 //
 // Owner: the process. Any thread.

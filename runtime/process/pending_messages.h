@@ -1,10 +1,11 @@
-// Finds the one-way messages that this process has yet to deliver.
+// Finds the calls and one-way messages that this process has yet to deliver.
 #pragma once
 
 #include <kj/async.h>
 #include <kj/timer.h>
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -16,6 +17,12 @@ class Lane;
 
 // Covers the messages whose call numbers are below `end`. Thread: that lane.
 PendingMessages pending_messages_of(Lane& lane, std::uint64_t end);
+
+// Lets the calls that the lane has sent run after this process has exited, and adds the receivers of its
+// other calls to `pending`. Returns an amount that falls while those receivers make progress. Thread: that
+// lane.
+std::size_t hand_over_calls(Lane& lane, std::uint64_t end, const std::function<bool(ActorId)>& is_ignored,
+                            PendingMessages& pending);
 
 // Answers JobClient.pendingMessages. Owner: the ControlPlane's client. Thread: the control thread.
 class MessageInspector {

@@ -288,7 +288,8 @@ class OwnClusters(BankCase):
                 self.reply(second, "open", 0, journal, journal, 0, -1).message,
                 f"cannot keep the state.*process {first.process.pid} is using",
             )
-            self.assertIn("is using", self.call("troupe", "run", "troupe", "backup", "saved", status=1))
+            for command in (("backup", "saved"), ("durable", "list")):
+                self.assertIn("is using", self.call("troupe", "run", "troupe", *command, status=1))
             first.process.kill()
             os.waitid(os.P_PID, first.process.pid, os.WEXITED | os.WNOWAIT)  # It remains as a zombie.
             self.new = Client(self, 1)

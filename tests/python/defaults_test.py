@@ -66,6 +66,12 @@ class Defaults(ClusterCase):
             "busy": f"actor = ledger(NAME); actor.wait_for.remote(os.path.abspath('go')); {calls}",
             "pending arguments": "actor = ledger(NAME); same = troupe.remote(lambda row: row)\n"
             "for row in range(30): actor.add.remote(same.remote(row))",
+            "from a function": "actor = ledger(NAME); actor.read.remote().get()\n"
+            f"troupe.remote(lambda actor: len({calls})).remote(actor).get()",
+            "from a function to a slow start": "actor = ledger(NAME, 5)\n"
+            f"troupe.remote(lambda actor: len({calls})).remote(actor).get()",
+            "from an actor": f"class Sender:\n  def send(self, actor): {calls}\n"
+            "sender = troupe.remote(Sender).remote(); sender.send.remote(ledger(NAME)).get()",
             "slow arguments": "actor = ledger(NAME, kind=AsyncLedger)\n"
             "slow = troupe.remote(lambda row: time.sleep(0.2) or row)\n"
             "for row in range(30): actor.add.remote(slow.remote(row))",

@@ -90,7 +90,7 @@ ModelDirectory::~ModelDirectory() {
   if (auto kept = keep_written_files(scratch_.path(), "model"); !kept || !kept->empty()) {
     std::string what = "the temporary directory of " + version_.name();
     std::string why = kept ? *kept : "its written files remain in " + path_ + ": " + kept.error().message;
-    std::printf("warning: %s: %s\n", what.c_str(), why.c_str());
+    std::printf("%s: %s\n", what.c_str(), why.c_str());
     std::fflush(stdout);
     telemetry::tell_end(what, why, false);
   }

@@ -18,18 +18,21 @@ struct FilesOptions {
   bool json = false;
 };
 
-std::vector<KeptDirectory> ask_for_kept_files(HeadClient& client) {
-  auto answer = client.wait(client.admin().keptFilesRequest().send());
+using KeptFiles = capnp::Response<wire::Admin::KeptFilesResults>;
+
+void require_complete(const KeptFiles& answer) {
+  std::string problems;
   for (auto problem : answer.getProblems())
-    fmt::print(stderr, "warning: cannot list the files of {}\n", one_line(problem.cStr()));
-  return read_kept_directories(answer.getDirectories());
+    problems += (problems.empty() ? "" : "; ") + one_line(problem.cStr());
+  if (!problems.empty()) throw Failed("cannot list the files of " + problems);
 }
 
 int list_kept_files(const FilesOptions& options) {
   HeadClient client(options.head);
   auto rows = nlohmann::json::array();
   Table table({"NAME", "MACHINE", "PATH"});
-  for (const KeptDirectory& one : ask_for_kept_files(client)) {
+  KeptFiles answer = client.wait(client.admin().keptFilesRequest().send());
+  for (const KeptDirectory& one : read_kept_directories(answer.getDirectories())) {
     rows.push_back({{"name", one.name}, {"node", one.node}, {"path", one.path}});
     table.add({one.name, one.node.empty() ? "head" : one.node, one.path});
   }
@@ -37,6 +40,7 @@ int list_kept_files(const FilesOptions& options) {
     print_json(rows);
   else
     fmt::print("{}", table.text());
+  require_complete(answer);
   return kOk;
 }
 
@@ -46,10 +50,12 @@ int fetch_kept_files(const FilesOptions& options) {
   if (std::error_code missing; !std::filesystem::is_empty(destination, missing) && !missing)
     throw Failed(fmt::format("DIRECTORY must be new or empty, and {} is not", destination));
   HeadClient client(options.head);
-  std::vector<KeptDirectory> kept = ask_for_kept_files(client);
+  KeptFiles answer = client.wait(client.admin().keptFilesRequest().send());
+  std::vector<KeptDirectory> kept = read_kept_directories(answer.getDirectories());
   auto found =
       std::find_if(kept.begin(), kept.end(), [&](const auto& one) { return one.name == options.name; });
   if (found == kept.end()) {
+    require_complete(answer);
     throw Failed(
         fmt::format("neither the head nor a running node has kept files named {}; see `troupe files list`",
                     one_line(options.name)));

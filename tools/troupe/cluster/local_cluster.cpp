@@ -66,7 +66,7 @@ void remove_abandoned() {
   for (std::filesystem::directory_iterator at(temporary(), bad), end; !bad && at != end; at.increment(bad)) {
     std::string name = at->path().filename().string();
     std::error_code gone;
-    if (name.rfind(kPrefix, 0) != 0 || ::kill(std::atoi(name.c_str() + std::string(kPrefix).size()), 0) == 0)
+    if (name.rfind(kPrefix, 0) != 0 || !has_exited(std::atoi(name.c_str() + std::string(kPrefix).size())))
       continue;
     if (now - at->last_write_time(gone) < std::chrono::minutes(2)) continue;
     UniqueFd lock(::open((at->path() / "lock").c_str(), O_RDWR | O_CLOEXEC));

@@ -2,9 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/core.h>
-#include <poll.h>
 #include <sys/file.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -15,18 +13,9 @@
 #include "core/config/home.h"
 #include "core/config/host_id.h"
 #include "core/os/files.h"
+#include "core/os/process.h"
 
 namespace troupe::tools {
-namespace {
-
-// A killed process keeps its ID until its parent has waited for it.
-bool has_exited(pid_t process) {
-  UniqueFd handle(static_cast<int>(::syscall(SYS_pidfd_open, process, 0)));
-  pollfd exit{handle.get(), POLLIN, 0};
-  return !handle || ::poll(&exit, 1, 0) > 0;
-}
-
-}  // namespace
 
 Result<LocalState> claim_local_state() {
   auto parent = home();

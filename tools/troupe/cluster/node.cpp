@@ -23,6 +23,7 @@
 #include "core/control/kj_error.h"
 #include "core/control/rpc.h"
 #include "core/os/memory_use.h"
+#include "core/os/process.h"
 #include "core/os/signals.h"
 #include "core/telemetry/metric_table.h"
 #include "core/telemetry/scrape.h"
@@ -105,8 +106,7 @@ std::optional<UniqueFd> lock_state(const std::string& state) {
 
 bool has_ended(const std::filesystem::path& state) {
   int pid = std::atoi(state.extension().string().substr(1).c_str());
-  if (pid <= 0 || ::kill(pid, 0) == 0)
-    return false;  // it runs, or its number is taken: the next one will see
+  if (pid <= 0 || !has_exited(pid)) return false;  // it runs, or its number is taken: the next one will see
   UniqueFd lock(::open((state / "lock").c_str(), O_RDWR | O_CLOEXEC));
   return !lock || ::flock(lock.get(), LOCK_EX | LOCK_NB) == 0;
 }

@@ -85,6 +85,9 @@ void connect_to(const Handle<serve::Controller>& controller) {
 
 void refuse_to_leave_files(const serve::ControllerView& view, const serve::Deployment& update) {
   constexpr std::size_t kMaxNamedFiles = 10;
+  if (std::ranges::none_of(view.deployments,
+                           [&](const auto& one) { return one.deployment.name == update.name; }))
+    return;
   std::set<std::string> files;
   for (const serve::GatewayStatus& gateway : view.gateways) {
     if (is_lost(gateway)) continue;
@@ -92,9 +95,11 @@ void refuse_to_leave_files(const serve::ControllerView& view, const serve::Deplo
       auto actor = find<serve::Gateway>(gateway.actor).with(CallOptions().timeout(kGatewayTimeout));
       files.merge(actor.call<&serve::Gateway::files_left_by>(update).get());
     } catch (const Failure& failure) {
-      // An update is how a broken deployment is repaired, and its node keeps the files in any case.
-      fmt::print(stderr, "warning: cannot ask the gateway on node {} for written files: {}\n", gateway.node,
-                 failure.what());
+      throw Failed(
+          fmt::format("{} was not updated, because the gateway on node {} cannot report the files that it "
+                      "has written: {}. "
+                      "Pass --leave-files to update it without them",
+                      update.name, gateway.node, failure.what()));
     }
   }
   if (files.empty()) return;

@@ -16,7 +16,8 @@ inline constexpr std::chrono::seconds kGatewayTimeout{60};
 // the current one, and then its gateways, one at a time.
 void connect_to(const Handle<serve::Controller>& controller);
 
-// Throws Failed if the update would replace an application that has written files to its directory.
+// Throws Failed if the update would replace an application that has written files to its directory, or if
+// a gateway cannot tell.
 void refuse_to_leave_files(const serve::ControllerView& view, const serve::Deployment& update);
 
 // Waits until the deployment serves on all nodes that respond, and prints its progress and its warnings. The
