@@ -59,7 +59,7 @@ void send_in_order(Lane& lane, Route& route, const CallerId& caller, std::unique
     if (call->request.deadline != 0) lane.set_deadline(*call->state, call->request.deadline);
     warn_if_still_held(lane, route, *call->state);
   }
-  route.held->add(caller, std::move(call));
+  route.held->add(caller, lane.next_call_number(), std::move(call));
 }
 
 struct CallTurn::State {
@@ -87,7 +87,7 @@ CallTurn::CallTurn(const std::shared_ptr<ActorRef>& actor, bool is_ordered) {
   run_on(lane, [state = state_] {
     Route& route = state->actor->route(state->lane);
     if (!route.held) route.held = std::make_unique<HeldCalls>();
-    route.held->reserve(state->caller, state->slot);
+    route.held->reserve(state->caller, state->lane.next_call_number(), state->slot);
   });
 }
 

@@ -58,10 +58,12 @@ void write_pending_messages(wire::PendingMessages::Builder to, const PendingMess
   };
   write_ids(to.initUnsent(static_cast<unsigned>(from.unsent.size())), from.unsent);
   write_ids(to.initUnconfirmed(static_cast<unsigned>(from.unconfirmed.size())), from.unconfirmed);
+  to.setCalls(from.calls);
+  to.setBytes(from.bytes);
 }
 
 PendingMessages read_pending_messages(wire::PendingMessages::Reader from) {
-  PendingMessages out;
+  PendingMessages out{.calls = from.getCalls(), .bytes = from.getBytes()};
   for (std::uint64_t id : from.getUnsent()) out.unsent.insert(ActorId{id});
   for (std::uint64_t id : from.getUnconfirmed()) out.unconfirmed.insert(ActorId{id});
   return out;

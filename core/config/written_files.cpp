@@ -105,12 +105,14 @@ Result<std::string> keep_written_files(const std::string& scratch, const std::st
   return keep_files(scratch + kScratchCopy, *written, name, owner_directory);
 }
 
-Result<void> keep_written_files_below(const std::string& root, const std::string& owner_directory) {
+Result<void> keep_written_files_below(const std::string& root, const std::string& owner_directory,
+                                      const std::string& prefix) {
   namespace fs = std::filesystem;
   std::error_code failed, ignored;
   for (fs::directory_iterator at(root, failed), end; !failed && at != end; at.increment(failed)) {
     const std::string path = at->path(), name = at->path().filename();
-    if (!fs::is_directory(at->symlink_status(ignored)) || name == "environments") continue;
+    if (!fs::is_directory(at->symlink_status(ignored)) || name == "environments" || !name.starts_with(prefix))
+      continue;
     const bool is_copy = fs::exists(path + kCopyState, ignored) && fs::exists(path + kScratchCopy, ignored);
     const bool is_all_written = name == "kept" || (fs::path(root).filename() == "scratch" &&
                                                    name.starts_with("job-") && !name.contains("-upload-"));
@@ -128,7 +130,11 @@ Result<void> keep_written_files_below(const std::string& root, const std::string
   return {};
 }
 
-// Another account's directory could lead root to any file, so it is left to that account's next process.
+bool is_own_directory(const std::string& path) {
+  struct stat info{};
+  return ::lstat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode) && info.st_uid == ::geteuid();
+}
+
 void retire_abandoned_directories() {
   namespace fs = std::filesystem;
   const std::string prefix = kTemporaryDirectoryPrefix;
@@ -140,10 +146,7 @@ void retire_abandoned_directories() {
     if (pid <= 0 || !has_exited(pid)) continue;
     // The renaming keeps two processes from dividing the files between them.
     const std::string own = parent / fmt::format("{}{}{}", prefix, ::getpid(), name.substr(name.rfind('-')));
-    struct stat info{};
-    bool is_own =
-        ::lstat(at->path().c_str(), &info) == 0 && S_ISDIR(info.st_mode) && info.st_uid == ::geteuid();
-    if (!is_own || ::rename(at->path().c_str(), own.c_str()) != 0) continue;
+    if (!is_own_directory(at->path()) || ::rename(at->path().c_str(), own.c_str()) != 0) continue;
     auto kept = keep_written_files(own, "killed");
     if (!kept || !kept->empty())
       log(Level::warning, "a process was killed, and " + (kept ? *kept : kept.error().message));

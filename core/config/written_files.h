@@ -34,8 +34,13 @@ Result<std::string> keep_written_files(const std::string& scratch, const std::st
 
 // For a part of a node's state: keeps the written files of all scratch directories below `root`, the
 // directories that have replaced a program's missing working directory, and the kept files of users. After an
-// error, `root` must not be removed.
-Result<void> keep_written_files_below(const std::string& root, const std::string& owner_directory = "");
+// error, `root` must not be removed. The entries of `root` whose names do not start with `prefix` are
+// skipped.
+Result<void> keep_written_files_below(const std::string& root, const std::string& owner_directory = "",
+                                      const std::string& prefix = "");
+
+// Another account's abandoned directory could lead root to any file, so it must be left to that account.
+bool is_own_directory(const std::string& path);
 
 // Starts the names of the temporary directories of a process, and is followed by its ID.
 inline constexpr const char* kTemporaryDirectoryPrefix = "troupe-files-";

@@ -122,7 +122,8 @@ class DirectoryWriter {
   bool add(const std::vector<FilePiece>& pieces) {
     if (partial_.empty()) {
       fs::create_directories(path_.parent_path());
-      std::string name = path_.parent_path() / ".partial-XXXXXX";
+      // A directory that exists cannot always be replaced: it may be a mount point or a working directory.
+      std::string name = (fs::is_directory(path_) ? path_ : path_.parent_path()) / ".partial-XXXXXX";
       if (::mkdtemp(name.data()) == nullptr) fail_to_write(path_);
       partial_ = name;
     }
@@ -150,10 +151,17 @@ class DirectoryWriter {
   void finish() {
     for (const FilePiece& link : links_) fs::create_symlink(link.bytes, link.path);
     UniqueFd directory(::open(partial_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    if (!directory || ::syncfs(directory.get()) != 0 || ::rename(partial_.c_str(), path_.c_str()) != 0)
-      fail_to_write(path_);
+    if (!directory || ::syncfs(directory.get()) != 0) fail_to_write(path_);
+    const fs::path parent = partial_.parent_path();
+    if (parent == path_) {
+      for (const fs::path& entry : std::vector<fs::path>(fs::directory_iterator(partial_), {}))
+        fs::rename(entry, path_ / entry.filename());
+      fs::remove(partial_);
+    } else {
+      fs::rename(partial_, path_);
+    }
     partial_.clear();
-    if (auto synced = sync_path(path_.parent_path()); !synced) throw kj_exception(synced.error());
+    if (auto synced = sync_path(parent); !synced) throw kj_exception(synced.error());
   }
 
   fs::path path_, partial_;

@@ -229,8 +229,9 @@ struct JournalOnNode {
 struct JournalContents { snapshotAt @0 :UInt64; snapshot @1 :StateSource; blocks @2 :StateSource; }
 
 struct PendingMessages {
-  # The receivers of one-way messages that have not left their senders, and of those that have yet to run.
+  # The receivers of calls that have not left their senders, and of those that have yet to run.
   unsent @0 :List(UInt64); unconfirmed @1 :List(UInt64);
+  calls @2 :UInt64; bytes @3 :UInt64;
 }
 
 struct NodeEvent {

@@ -18,6 +18,17 @@ namespace {
 constexpr auto kCountObjects = 1 * kj::SECONDS;
 constexpr auto kLastTimeout = 12 * kj::SECONDS;  // `troupe down` waits longer.
 
+// Returns nothing if no task of a batch job runs on the node.
+std::optional<Time> longest_grace_on(const JobTable& batch, NodeId node) {
+  auto runs_there = [node](const TaskPlace& place) { return place.node == node && !place.is_over(); };
+  std::optional<Time> longest;
+  for (const auto& [id, job] : batch.jobs()) {
+    if (job.is_running() && std::ranges::any_of(job.places, runs_there))
+      longest = std::max(longest.value_or(0), batch.spec(job).grace);
+  }
+  return longest;
+}
+
 }  // namespace
 
 Fleet::Fleet(HeadState& head, FleetOptions options)
@@ -156,6 +167,13 @@ kj::Promise<void> Fleet::when_rescued() {
     NodeId id = head_.core().node_named(instance->name);
     if (head_.node(id) == nullptr) continue;
     const NodeRecord& node = *head_.core().node(id);
+    // The files that a batch job has written are kept only when its task has ended.
+    if (std::optional<Time> grace = longest_grace_on(head_.core().batch(), id)) {
+      constexpr Time kTimeToEnd = 2'000;
+      if (node.leave_by == 0) head_.apply(NodeDrain{0, instance->name, true, *grace + kTimeToEnd});
+      has_all = false;
+      continue;
+    }
     // A journal can move only when its actor has no process.
     auto is_running = [](const ActorRecord* actor) { return actor->node && !actor->ending; };
     auto journals = head_.core().journals_on(instance->name);

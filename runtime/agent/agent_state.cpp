@@ -27,10 +27,6 @@ constexpr std::uintmax_t kLeastFree = std::uintmax_t{1} << 30;
 // A Unix socket's path has 107 bytes; workers add a file name.
 constexpr std::size_t kLongestFolder = 80;
 
-std::string scratch_directory(const std::string& state, std::uint64_t job) {
-  return fmt::format("{}/scratch/job-{}", state, job);
-}
-
 // Returns the logs that earlier agents have left, the oldest first.
 std::deque<std::string> existing_logs(const std::string& directory) {
   std::set<std::pair<std::filesystem::file_time_type, std::string>> by_age;
@@ -207,7 +203,7 @@ void AgentState::start_job(JobDescription description) {
     request.host_id = host_id_;
     return stager_.stage(id, std::move(request), options_.head ? options_.head() : "", owner);
   };
-  hooks.scratch_directory = scratch_directory(owner ? owner->directory : options_.state, id);
+  hooks.scratch_directory = scratch_prefix(owner.value_or(JobOwner())) + std::to_string(id);
   jobs_[id] = std::make_unique<Job>(loop_, std::move(description),
                                     logs_ + "/job-" + std::to_string(id) + ".log", std::move(hooks));
   std::erase(old_logs_, jobs_[id]->log_file().path());

@@ -126,6 +126,7 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
   void flush_logs_later();
   // agent_users.cpp
   void start_as_owner(const JobOwner& owner, WorkerStart& start) const;
+  std::string scratch_prefix(const JobOwner& owner) const;  // A job's ID completes the path.
   std::string journals_of(const JobOwner& owner) const;
   void keep_journals_of(const JobOwner& owner);
   void confine_job(std::uint64_t job);

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <filesystem>
 
 #include "core/config/kept_files.h"
 #include "core/config/written_files.h"
@@ -43,6 +44,12 @@ std::string AgentState::journals_of(const JobOwner& owner) const {
                      options_.token.derive("cluster name").hex().substr(0, 16), name_);
 }
 
+// The nodes of one machine share a user's directory.
+std::string AgentState::scratch_prefix(const JobOwner& owner) const {
+  return owner.user.empty() ? options_.state + "/scratch/job-"
+                            : fmt::format("{}/scratch/job-{}@", owner.directory, name_);
+}
+
 void AgentState::keep_journals_of(const JobOwner& owner) {
   std::string directory = journals_of(owner);
   auto runs_here = [this](std::uint64_t actor) { return actors_.contains(actor); };
@@ -69,12 +76,13 @@ kj::Promise<std::vector<KeptDirectory>> AgentState::kept_files(wire::Owner::Read
   auto parent = kept_files_directory(found->directory);
   if (!parent) return kj_exception(parent.error());
   if (!file_thread_) file_thread_ = std::make_shared<Background>();
-  std::string scratch = (found->user.empty() ? options_.state : found->directory) + "/scratch";
+  std::filesystem::path scratch = scratch_prefix(*found);
   auto settled = file_thread_->run<Result<void>>([scratch, user = *found, is_leaving] {
     retire_abandoned_directories();
     UploadScratch::wait_for_retirements();
     FileAccessAs as_owner(user.account);
-    return is_leaving ? keep_written_files_below(scratch, user.directory) : Result<void>();
+    return is_leaving ? keep_written_files_below(scratch.parent_path(), user.directory, scratch.filename())
+                      : Result<void>();
   });
   return settled.then([thread = file_thread_, parent = *parent, node = name_, account = found->account](
                           const Result<void>& outcome) -> kj::Promise<std::vector<KeptDirectory>> {

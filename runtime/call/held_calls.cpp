@@ -7,29 +7,21 @@ namespace troupe {
 HeldCalls::HeldCalls() = default;
 HeldCalls::~HeldCalls() = default;
 
-bool HeldCalls::holds_one_way_message() const {
-  for (const auto& [caller, queue] : queues_) {
-    for (const Entry& entry : queue) {
-      if (entry.call && !entry.call->state) return true;
-    }
-  }
-  return false;
-}
-
-std::size_t HeldCalls::size() const {
+std::size_t HeldCalls::count_before(std::uint64_t number) const {
   std::size_t count = 0;
-  for (const auto& [caller, queue] : queues_) count += queue.size();
+  for (const auto& [caller, queue] : queues_)
+    for (const Entry& entry : queue) count += entry.number < number;
   return count;
 }
 
-void HeldCalls::reserve(const CallerId& caller, std::shared_ptr<CallSlot> slot) {
+void HeldCalls::reserve(const CallerId& caller, std::uint64_t number, std::shared_ptr<CallSlot> slot) {
   std::deque<Entry>& queue = queues_[caller];
   if (queue.empty()) slot->turn->finish_value();
-  queue.push_back({std::move(slot), nullptr});
+  queue.push_back({number, std::move(slot), nullptr});
 }
 
-void HeldCalls::add(const CallerId& caller, std::unique_ptr<QueuedCall> call) {
-  queues_.at(caller).push_back({nullptr, std::move(call)});
+void HeldCalls::add(const CallerId& caller, std::uint64_t number, std::unique_ptr<QueuedCall> call) {
+  queues_.at(caller).push_back({number, nullptr, std::move(call)});
 }
 
 std::unique_ptr<QueuedCall> HeldCalls::take_next(const CallerId& caller) {

@@ -41,18 +41,19 @@ class HeldCalls {
   ~HeldCalls();
 
   bool empty() const { return queues_.empty(); }
-  std::size_t size() const;  // Of the slots and the calls.
+  std::size_t count_before(std::uint64_t number) const;  // Of the slots and the calls.
   bool holds(const CallerId& caller) const { return queues_.contains(caller); }
-  bool holds_one_way_message() const;
 
-  void reserve(const CallerId& caller, std::shared_ptr<CallSlot> slot);
+  // `number` is the lane's next call number.
+  void reserve(const CallerId& caller, std::uint64_t number, std::shared_ptr<CallSlot> slot);
   // Requires holds(caller).
-  void add(const CallerId& caller, std::unique_ptr<QueuedCall> call);
+  void add(const CallerId& caller, std::uint64_t number, std::unique_ptr<QueuedCall> call);
   // Returns the next call that may be sent, or null. If a slot has reached the front, its turn begins.
   std::unique_ptr<QueuedCall> take_next(const CallerId& caller);
 
  private:
   struct Entry {
+    std::uint64_t number = 0;
     std::shared_ptr<CallSlot> slot;
     std::unique_ptr<QueuedCall> call;
   };

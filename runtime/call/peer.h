@@ -84,9 +84,10 @@ class Peer final : private Link::Sink {
   // Its node's object store is also this process's.
   bool shares() const;
   void abandon(CallState& state);  // takes it out and tells the callee
-  // Asks the callee to run the route's calls even if this link ends. Returns 0 if they would all run then,
-  // and otherwise a number that falls while there is progress. It may be repeated.
-  std::size_t release(const Route& route);
+  // Asks the callee to run the route's calls even if this link ends. Returns how many of those with a number
+  // below `limit` would still be lost when all bytes have been sent. It may be repeated.
+  std::size_t release(const Route& route, std::uint64_t limit);
+  std::size_t unsent_bytes() const;  // As backlog(), but with those that the kernel holds.
   void grant(const CallState& state, std::uint32_t credit);
   void probe(const CallState& state,
              std::span<const Hop> path);  // of those that wait, the last for this call

@@ -15,6 +15,7 @@
 #include <atomic>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -66,6 +67,7 @@ struct Tells {
 };
 
 class HeldCalls;
+struct PendingMessages;
 class RouteViews;
 
 struct Route {
@@ -137,20 +139,11 @@ class RouteTable {
   // What an actor of this lane has sent to itself does not wait for the head's word, which others' calls
   // would overtake.
   void send_to_itself(ActorId actor);
-  // The actors for which one-way messages have not left this process yet.
-  // Both consider only the messages whose call numbers are below `end`.
-  std::vector<ActorId> untold(std::uint64_t end = UINT64_MAX) const;
-  // The durable actors that have not confirmed all one-way messages yet.
-  std::vector<ActorId> unconfirmed(std::uint64_t end = UINT64_MAX) const;
-  // Lets the calls that have been sent to an actor run after this process has exited.
-  struct Handover {
-    std::size_t left = 0;  // The calls and bytes that are outstanding, which falls while there is progress.
-    bool has_unsent = false;       // Some calls would be lost now. untold() covers the one-way messages.
-    bool has_unconfirmed = false;  // A durable actor has yet to run some.
-  };
-  Handover hand_over(ActorId actor, std::uint64_t end);  // `end` is as for unconfirmed().
-  std::vector<ActorId> actors() const;                   // Those that have a route.
-  // Any thread may ask whether one of these lists can have an entry.
+  // Lets the calls that have been sent run after this process has exited, and reports those that would still
+  // be lost. Only the calls that were made before the first request count, so that a caller that keeps
+  // calling cannot delay the exit.
+  PendingMessages hand_over(const std::function<bool(ActorId)>& is_ignored);
+  // Any thread may ask whether there can be anything to hand over.
   bool has_had_routes() const { return has_had_routes_.load(std::memory_order_acquire); }
   // Returns whether any call or message is still waiting or in flight.
   bool has_pending_calls() const;
@@ -257,6 +250,10 @@ class RouteTable {
   std::pair<ActorId, std::uint32_t> heard_;  // the incarnation of whose end a callee has told last
   Writer scratch_;
   std::atomic<bool> has_had_routes_ = false;
+  // The call numbers below which hand_over() counts held calls and others. A held call gets a new number when
+  // it is sent, so the second limit keeps moving for as long as such a call is left.
+  std::uint64_t held_limit_ = 0, sent_limit_ = 0;
+  bool is_sent_limit_final_ = false;
 };
 
 inline ActorId sender_of(std::span<const Hop> chain) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "core/cluster/pending_messages.h"
 #include "runtime/call/class_table.h"
 #include "runtime/call/held_calls.h"
 #include "runtime/call/peer.h"
@@ -23,44 +24,55 @@ bool Peer::send_release(std::uint64_t id) {
   return true;
 }
 
-std::size_t Peer::release(const Route& route) {
+std::size_t Peer::release(const Route& route, std::uint64_t limit) {
   std::size_t left = 0;
   for (Slot& slot : slots_) {
     if (!slot.state || slot.route != &route || slot.state->is_canceled_at_exit()) continue;
     slot.is_released = slot.is_released || send_release(slot.state->in_flight.id);
-    if (!slot.is_released || slot.awaits_receipt) ++left;
+    if (slot.state->in_flight.call < limit && (!slot.is_released || slot.awaits_receipt)) ++left;
   }
   flush();
+  return left;
+}
+
+std::size_t Peer::unsent_bytes() const {
   // The kernel discards what it has not sent when a reply arrives at the closed socket.
-  int unsent = 0;
-  if (!cheap_) ::ioctl(descriptor(), SIOCOUTQNSD, &unsent);
-  return left + backlog() + static_cast<std::size_t>(unsent);
+  int in_kernel = 0;
+  if (!cheap_) ::ioctl(descriptor(), SIOCOUTQNSD, &in_kernel);
+  return backlog() + static_cast<std::size_t>(in_kernel);
 }
 
-std::vector<ActorId> RouteTable::actors() const {
-  return routes_ | std::views::keys | std::ranges::to<std::vector>();
-}
-
-RouteTable::Handover RouteTable::hand_over(ActorId actor, std::uint64_t end) {
-  Route& route = *routes_.at(actor);
-  // Built-in methods and streams exist only for their results.
-  auto has_effect = [](const QueuedCall& call) {
-    return call.request.method < kFirstBuiltIn && call.request.credit == 0 &&
-           !(call.state && call.state->is_canceled_at_exit());
+PendingMessages RouteTable::hand_over(const std::function<bool(ActorId)>& is_ignored) {
+  if (held_limit_ == 0) held_limit_ = lane_.next_call_number();
+  if (!std::exchange(is_sent_limit_final_, true)) sent_limit_ = lane_.next_call_number();
+  auto is_owed = [this](const QueuedCall& call) {
+    // Built-in methods and streams exist only for their results.
+    bool has_effect = call.is_tell() || (call.request.method < kFirstBuiltIn && call.request.credit == 0 &&
+                                         !(call.state && call.state->is_canceled_at_exit()));
+    return has_effect && call.number < sent_limit_;
   };
-  auto is_unsent_call = [&](const auto& entry) {
-    return !entry.second->is_tell() && has_effect(*entry.second);
-  };
-  auto unsent = static_cast<std::size_t>(std::ranges::count_if(route.waiting, is_unsent_call));
-  if (route.held) unsent += route.held->size();
-  if (route.state == Route::open && route.in_flight > 0) unsent += route.peer->release(route);
-  Handover out{.left = unsent + route.waiting.size() + route.in_flight, .has_unsent = unsent > 0};
-  if (route.durable) {
-    route.outstanding.each([&](OutstandingCall& call) {
-      out.has_unconfirmed |= call.number < end && has_effect(static_cast<QueuedCall&>(call));
-    });
+  PendingMessages pending;
+  for (ActorId actor : routes_ | std::views::keys | std::ranges::to<std::vector>()) {
+    Route* route = find(actor);
+    if (route == nullptr || is_ignored(actor)) continue;
+    std::size_t unsent = route->held ? route->held->count_before(held_limit_) : 0, unconfirmed = 0, bytes = 0;
+    if (unsent > 0) is_sent_limit_final_ = false;
+    for (const auto& [number, call] : route->waiting) unsent += is_owed(*call);
+    if (route->durable)
+      route->outstanding.each(
+          [&](OutstandingCall& call) { unconfirmed += is_owed(static_cast<QueuedCall&>(call)); });
+    bool may_have_told = route->durable || (route->tells && route->tells->ping);
+    if (route->state == Route::open && (route->in_flight > 0 || may_have_told)) {
+      Peer& peer = *route->peer;
+      unsent += peer.release(*route, sent_limit_);
+      bytes = peer.unsent_bytes();
+    }
+    if (unsent + bytes > 0) pending.unsent.insert(actor);
+    if (unconfirmed > 0) pending.unconfirmed.insert(actor);
+    pending.calls += unsent + unconfirmed;
+    pending.bytes += bytes;
   }
-  return out;
+  return pending;
 }
 
 }  // namespace troupe

@@ -180,30 +180,4 @@ void RouteTable::tell_came_back(ActorId actor, std::uint32_t incarnation, std::s
   forget_if_unused(route);
 }
 
-std::vector<ActorId> RouteTable::untold(std::uint64_t end) const {
-  std::vector<ActorId> out;
-  for (const auto& [actor, route] : routes_) {
-    bool waits = std::any_of(route->waiting.begin(), route->waiting.end(), [end](const auto& entry) {
-      return entry.first < end && entry.second->is_tell();
-    });
-    waits = waits || (route->held && route->held->holds_one_way_message());
-    bool may_have_told = route->durable || (route->tells && route->tells->ping);
-    if (waits || (may_have_told && route->state == Route::open && route->peer->backlog() > 0))
-      out.push_back(actor);
-  }
-  return out;
-}
-
-std::vector<ActorId> RouteTable::unconfirmed(std::uint64_t end) const {
-  std::vector<ActorId> out;
-  for (const auto& [actor, route] : routes_) {
-    bool has_tell = false;
-    route->outstanding.each([&](OutstandingCall& call) {
-      has_tell |= call.number < end && static_cast<QueuedCall&>(call).is_tell();
-    });
-    if (has_tell) out.push_back(actor);
-  }
-  return out;
-}
-
 }  // namespace troupe

@@ -97,16 +97,16 @@ class ControlPlane::Client final : public wire::JobClient::Server {
   }
   kj::Promise<void> pendingMessages(PendingMessagesContext context) override {
     if (plane_.hooks_.lanes == nullptr) return kj::READY_NOW;
-    if (!message_inspector_) message_inspector_.emplace(plane_.loop_.timer(), *plane_.hooks_.lanes);
-    return message_inspector_->report().then([this, context](PendingMessages&& pending) mutable {
-      // The losses that a lane has noticed before it responded are in the loop's queue by now.
-      auto [flushed, task] = cross_thread_task<bool>([] { return true; });
-      plane_.loop_.post(std::move(task));
-      return flushed.then([this, context, pending = std::move(pending)](bool) mutable {
-        pending.unsent.insert(plane_.unreported_losses_.begin(), plane_.unreported_losses_.end());
-        write_pending_messages(context.getResults().initPending(), pending);
-      });
-    });
+    return hand_over_lanes(plane_.loop_.timer(), *plane_.hooks_.lanes)
+        .then([this, context](PendingMessages&& pending) mutable {
+          // The losses that a lane has noticed before it responded are in the loop's queue by now.
+          auto [flushed, task] = cross_thread_task<bool>([] { return true; });
+          plane_.loop_.post(std::move(task));
+          return flushed.then([this, context, pending = std::move(pending)](bool) mutable {
+            pending.unsent.insert(plane_.unreported_losses_.begin(), plane_.unreported_losses_.end());
+            write_pending_messages(context.getResults().initPending(), pending);
+          });
+        });
   }
   kj::Promise<void> waits(WaitsContext context) override {
     return wait_inspector().report().then([context](const WaitReport& report) mutable {
@@ -137,7 +137,6 @@ class ControlPlane::Client final : public wire::JobClient::Server {
   ControlPlane& plane_;
   Inspection inspection_;
   std::optional<WaitInspector> wait_inspector_;
-  std::optional<MessageInspector> message_inspector_;
 };
 
 ControlPlane::ControlPlane(Executor& loop, LinkIdentity self, Hooks hooks)

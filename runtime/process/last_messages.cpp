@@ -44,35 +44,33 @@ T wait_for_answer(Clock::time_point limit, const auto& ask) {
   return answer.wait_until(limit) == std::future_status::ready ? answer.get() : T();
 }
 
-struct OwnPending {
-  PendingMessages messages;
-  std::size_t left = 0;   // It falls while the receivers make progress.
-  std::uint64_t end = 0;  // The calls from this number on were made during the exit, by other threads.
-};
-
-OwnPending hand_over_own(Lane& lane, std::uint64_t end, const std::function<bool(ActorId)>& ends_with_us) {
-  OwnPending own{.messages = pending_messages_of(lane, UINT64_MAX),
-                 .end = end != 0 ? end : lane.next_call_number()};
-  own.left = hand_over_calls(lane, own.end, ends_with_us, own.messages);
-  return own;
-}
-
 bool ask_head(Participant& participant, auto question, ActorId actor) {
   return wait_for_answer<bool>(Clock::now() + kHeadTimeout,
                                [&](const auto& answer) { (participant.*question)(actor, answer); });
 }
 
-// An actor takes calls only after its constructor, which may take any time, so that moves the limit.
-bool should_give_up(Participant& participant, const PendingMessages& pending, Clock::time_point& limit) {
-  if (Clock::now() < limit) return false;
-  auto starting = std::ranges::find_if(pending.unsent, [&](ActorId actor) {
-    return ask_head(participant, &Participant::ask_if_starting, actor);
-  });
-  if (starting == pending.unsent.end()) return true;
-  log(Level::warning, fmt::format("waiting for actor {} to start, because this program's last calls go to it",
-                                  to_string(*starting)));
-  limit = Clock::now() + kFlushTimeout;
-  return false;
+// Returns the last result of `look`, when nothing is pending or when there has been no progress for too long.
+PendingMessages wait_for_delivery(Participant& participant, std::chrono::milliseconds interval,
+                                  const std::function<PendingMessages()>& look) {
+  std::pair<std::uint64_t, std::uint64_t> least{UINT64_MAX, UINT64_MAX};
+  for (Clock::time_point limit;; std::this_thread::sleep_for(interval)) {
+    PendingMessages pending = look();
+    if (pending.is_settled()) return pending;
+    if (std::pair left{pending.calls, pending.bytes}; left < least) {
+      least = left;
+      limit = Clock::now() + kFlushTimeout;
+    }
+    if (Clock::now() < limit) continue;
+    // An actor takes calls only after its constructor, which may take any time.
+    auto starting = std::ranges::find_if(pending.unsent, [&](ActorId actor) {
+      return ask_head(participant, &Participant::ask_if_starting, actor);
+    });
+    if (starting == pending.unsent.end()) return pending;
+    log(Level::warning,
+        fmt::format("waiting for actor {} to start, because this program's last calls go to it",
+                    to_string(*starting)));
+    limit = Clock::now() + kFlushTimeout;
+  }
 }
 
 }  // namespace
@@ -87,46 +85,33 @@ PendingMessages LastMessages::flush_own(Participant& participant) {
   std::set<ActorId> ending;  // Those actors of other processes that end with the program.
   // The question is repeated, because an actor's handle can arrive before the head knows of its spawn.
   auto next_question = Clock::now();
-  OwnPending own;
-  for (auto limit = Clock::now() + kFlushTimeout;;
-       std::this_thread::sleep_for(std::chrono::milliseconds(2))) {
+  return wait_for_delivery(participant, std::chrono::milliseconds(2), [&] {
     auto ends_with_us = [this, self = participant.self(), ending](ActorId actor) {
       std::lock_guard lock(mutex_);
       if (spawner_of(actor) == self) return !outliving_.contains(actor);
       return ending.contains(actor);
     };
-    auto look = [&](const auto& answer) {
-      lane.post_function(
-          [&lane, end = own.end, ends_with_us, answer] { answer(hand_over_own(lane, end, ends_with_us)); });
-    };
-    std::size_t before = std::exchange(own, wait_for_answer<OwnPending>(limit + kHeadTimeout, look)).left;
-    if (own.messages.is_settled()) return own.messages;
-    if (Clock::now() >= next_question) {
-      for (ActorId actor : std::array{own.messages.unsent, own.messages.unconfirmed} | std::views::join)
-        if (spawner_of(actor) != participant.self() &&
-            ask_head(participant, &Participant::ask_if_ending, actor))
-          ending.insert(actor);
-      next_question = Clock::now() + std::chrono::milliseconds(100);
-    }
-    if (own.left < before) limit = Clock::now() + kFlushTimeout;
-    if (should_give_up(participant, own.messages, limit)) return own.messages;
-  }
+    auto own = wait_for_answer<PendingMessages>(
+        Clock::now() + kFlushTimeout + kHeadTimeout, [&](const auto& answer) {
+          lane.post_function([&lane, ends_with_us, answer] { answer(hand_over_calls(lane, ends_with_us)); });
+        });
+    if (Clock::now() < next_question) return own;
+    for (ActorId actor : std::array{own.unsent, own.unconfirmed} | std::views::join)
+      if (spawner_of(actor) != participant.self() &&
+          ask_head(participant, &Participant::ask_if_ending, actor))
+        ending.insert(actor);
+    next_question = Clock::now() + std::chrono::milliseconds(100);
+    return own;
+  });
 }
 
 void LastMessages::flush(Participant& participant) {
   PendingMessages left = flush_own(participant);
-  auto of_workers = [&] {
+  left.add(wait_for_delivery(participant, std::chrono::milliseconds(20), [&] {
     return wait_for_answer<PendingMessages>(Clock::now() + kHeadTimeout, [&](const auto& answer) {
       participant.ask_for_messages_of_workers(answer);
     });
-  };
-  PendingMessages pending = of_workers();
-  for (auto limit = Clock::now() + kFlushTimeout;
-       !pending.is_settled() && !should_give_up(participant, pending, limit);) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(20));
-    pending = of_workers();
-  }
-  left.add(pending);
+  }));
   for (ActorId actor : left.unconfirmed) {
     if (left.unsent.contains(actor)) continue;
     log(Level::warning,

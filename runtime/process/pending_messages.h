@@ -4,7 +4,6 @@
 #include <kj/async.h>
 #include <kj/timer.h>
 
-#include <cstdint>
 #include <functional>
 #include <memory>
 #include <vector>
@@ -15,29 +14,12 @@ namespace troupe {
 
 class Lane;
 
-// Covers the messages whose call numbers are below `end`. Thread: that lane.
-PendingMessages pending_messages_of(Lane& lane, std::uint64_t end);
+// As RouteTable::hand_over(), but it also covers the outboxes of durable actors. Thread: that lane.
+PendingMessages hand_over_calls(Lane& lane, const std::function<bool(ActorId)>& is_ignored);
 
-// Lets the calls that the lane has sent run after this process has exited, and adds the receivers of its
-// other calls to `pending`. Returns an amount that falls while those receivers make progress. Thread: that
-// lane.
-std::size_t hand_over_calls(Lane& lane, std::uint64_t end, const std::function<bool(ActorId)>& is_ignored,
-                            PendingMessages& pending);
-
-// Answers JobClient.pendingMessages. Owner: the ControlPlane's client. Thread: the control thread.
-class MessageInspector {
- public:
-  MessageInspector(kj::Timer& timer, const std::vector<std::unique_ptr<Lane>>& lanes)
-      : timer_(timer), lanes_(lanes), ends_(std::make_shared<std::vector<std::uint64_t>>(lanes.size())) {}
-
-  // A lane whose method is still running does not respond, and is left out after a short wait.
-  kj::Promise<PendingMessages> report();
-
- private:
-  kj::Timer& timer_;
-  const std::vector<std::unique_ptr<Lane>>& lanes_;
-  // Each lane sets its entry at the first report, so that an actor that keeps sending cannot delay the exit.
-  std::shared_ptr<std::vector<std::uint64_t>> ends_;
-};
+// Answers JobClient.pendingMessages. A lane whose method is still running does not respond, and is left out
+// after a short wait. Thread: the control thread.
+kj::Promise<PendingMessages> hand_over_lanes(kj::Timer& timer,
+                                             const std::vector<std::unique_ptr<Lane>>& lanes);
 
 }  // namespace troupe

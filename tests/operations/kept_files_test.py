@@ -63,23 +63,39 @@ class Jobs(FilesCase):
         self.assertEqual(kept["node"], "n1")
         self.assertIn(f"troupe files fetch {kept['name']}", self.troupe("job", "logs", job))
         self.check_files()
+        (self.work / "existing").mkdir()
+        self.troupe("files", "fetch", kept["name"], "existing/.")
+        self.assertEqual(sorted(os.listdir(self.work / "existing")), ["best", "empty", "out", "run"])
         self.assertIn("new or empty", self.troupe("files", "fetch", kept["name"], "fetched", status=1))
         self.assertIn("troupe files list", self.troupe("files", "fetch", "absent", status=1))
 
-    def test_files_and_logs_outlive_an_autoscaled_node(self):
+    def start_fleet(self):
         # The node keeps a user's files in a directory that the head does not read.
         self.directory.chmod(0o755)
         disk = self.directory / "disk"
         node = {"provider": "local", "cpus": 1, "max": 1, "options": ["--users-dir", str(disk)]}
         (self.work / "fleet.yaml").write_text(json.dumps({"idle_timeout": "3s", "types": {"small": node}}))
         self.start_head("--autoscale", "fleet.yaml")
+        token = self.troupe("user", "add", "alice", "--account", 61401).splitlines()[0]
+        return disk, dict(self.env), self.env | {"TROUPE_TOKEN": token}
+
+    def test_the_files_of_a_running_job_outlive_a_shutdown(self):
+        disk, operator, self.env = self.start_fleet()
+        (self.work / "code").mkdir()
+        script = "echo weights >model; sleep 600"
+        self.troupe("job", "submit", "--upload-workdir", "--workdir", "code", "--", "sh", "-c", script)
+        wait_until(lambda: list(disk.glob("**/work/model")))
+        self.env = operator
+        self.troupe("down")
+        self.assertEqual(len(list(self.directory.glob("home/kept/.users/alice/*/model"))), 1)
+
+    def test_files_and_logs_outlive_an_autoscaled_node(self):
+        disk, operator, user = self.start_fleet()
         self.call("watched", "talker", 7)
         (program,) = self.listed("jobs")
-        operator = dict(self.env)
-        token = self.troupe("user", "add", "alice", "--account", 61401).splitlines()[0]
-        self.env = operator | {"TROUPE_TOKEN": token}
+        self.env = user
         job = self.run_job()
-        self.env, user = operator, self.env
+        self.env = operator
         wait_until(lambda: not any(node["alive"] for node in self.listed("nodes")))
         for directory in (disk, self.directory / "home" / "head" / "nodes"):
             shutil.rmtree(directory, ignore_errors=True)

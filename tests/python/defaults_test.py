@@ -72,6 +72,10 @@ class Defaults(ClusterCase):
             f"troupe.remote(lambda actor: len({calls})).remote(actor).get()",
             "from an actor": f"class Sender:\n  def send(self, actor): {calls}\n"
             "sender = troupe.remote(Sender).remote(); sender.send.remote(ledger(NAME)).get()",
+            "slow arguments from an actor": "slow = troupe.remote(lambda row: time.sleep(0.2) or row)\n"
+            "class Sender:\n  def send(self, actor): [actor.add.remote(slow.remote(row)) for row in range(30)]\n"
+            "sender = troupe.remote(Sender).options(num_cpus=0).remote()\n"
+            "sender.send.remote(ledger(NAME, kind=AsyncLedger)).get()",
             "slow arguments": "actor = ledger(NAME, kind=AsyncLedger)\n"
             "slow = troupe.remote(lambda row: time.sleep(0.2) or row)\n"
             "for row in range(30): actor.add.remote(slow.remote(row))",
@@ -81,6 +85,21 @@ class Defaults(ClusterCase):
                 self.call(*self.command(code.replace("NAME", repr(name))))
                 (self.work / "go").touch()
                 wait_until(lambda name=name: self.rows(name) == str(list(range(30))))
+
+    def test_an_actor_that_keeps_calling_does_not_fail_the_program(self):
+        code = """
+slow = troupe.remote(lambda: time.sleep(0.05))
+@troupe.remote(num_cpus=0)
+class Sender:
+    async def send(self, actor):
+        calls = []
+        while True:
+            calls = [*calls[-1:], actor.add.remote(slow.remote())]
+            await calls[0]
+actor, sender = ledger('endless'), Sender.remote()
+sending = sender.send.remote(actor)
+while len(actor.read.remote().get()) < 3: time.sleep(0.01)"""
+        self.assertNotIn("were lost", self.call(*self.command(code)))
 
     def test_a_call_that_cannot_be_sent_fails_its_program(self):
         code = "ledger('first', num_cpus=2).read.remote().get(); ledger('second', num_cpus=2).add.remote(1)"

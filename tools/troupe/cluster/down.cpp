@@ -41,10 +41,13 @@ int down(const Options& options) {
   } catch (const HeadFailed&) {
     if (!client.wait_for_end(0 * kj::SECONDS)) throw;
   }
-  if (!client.wait_for_end(20 * kj::SECONDS))
-    throw Failed(
-        "the head is still running 20s after the shutdown request; if it is copying the files of autoscaled "
-        "nodes, it exits when it has them, and its log names any obstacle");
+  while (!client.wait_for_end(20 * kj::SECONDS)) {
+    std::fputs(
+        "waiting for the head to exit; it first stops the jobs of autoscaled nodes and copies their files, "
+        "and "
+        "its log names any obstacle\n",
+        stderr);
+  }
   std::puts(options.head_only ? "the head has shut down; nodes and drivers are waiting for the next head"
                               : "the cluster has shut down");
   return kOk;

@@ -68,7 +68,7 @@ void remove_abandoned() {
     std::error_code gone;
     if (name.rfind(kPrefix, 0) != 0 || !has_exited(std::atoi(name.c_str() + std::string(kPrefix).size())))
       continue;
-    if (now - at->last_write_time(gone) < std::chrono::minutes(2)) continue;
+    if (!is_own_directory(at->path()) || now - at->last_write_time(gone) < std::chrono::minutes(2)) continue;
     UniqueFd lock(::open((at->path() / "lock").c_str(), O_RDWR | O_CLOEXEC));
     if (lock && ::flock(lock.get(), LOCK_EX | LOCK_NB) == 0) remove_folder(at->path());
   }

@@ -11,6 +11,7 @@
 #include <set>
 #include <thread>
 
+#include "actors/serve/registry/format.h"
 #include "tools/client/table.h"
 #include "troupe/errors.h"
 #include "troupe/runtime.h"
@@ -85,9 +86,12 @@ void connect_to(const Handle<serve::Controller>& controller) {
 
 void refuse_to_leave_files(const serve::ControllerView& view, const serve::Deployment& update) {
   constexpr std::size_t kMaxNamedFiles = 10;
-  if (std::ranges::none_of(view.deployments,
-                           [&](const auto& one) { return one.deployment.name == update.name; }))
-    return;
+  auto is_replaced_application = [&](const auto& one) {
+    return one.deployment.name == update.name &&
+           std::ranges::contains(one.deployment.versions, serve::kApplicationFormat,
+                                 &serve::VersionShare::format);
+  };
+  if (std::ranges::none_of(view.deployments, is_replaced_application)) return;
   std::set<std::string> files;
   for (const serve::GatewayStatus& gateway : view.gateways) {
     if (is_lost(gateway)) continue;
