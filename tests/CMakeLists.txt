@@ -12,7 +12,7 @@ set(emulator "")
 if(TROUPE_HAS_CUDA)
   set(emulator gpu_emulator)
 endif()
-set(on_local_cluster troupe run --local --cpus 4)
+set(on_local_cluster troupe run --local --forget --cpus 4)
 
 # The repository itself.
 foreach(check Layers Wording Vocabulary)
@@ -120,7 +120,7 @@ foreach(name Python Scikit)
   string(TOLOWER ${name} file)
   troupe_test(Examples.Sweep.${name} LABELS sweep NEEDS troupe
               PROPERTIES PASS_REGULAR_EXPRESSION "best accuracy: 0.* 0 failed"
-              COMMAND troupe run --local --cpus 2 $<TARGET_FILE:troupe> sweep run
+              COMMAND troupe run --local --forget --cpus 2 $<TARGET_FILE:troupe> sweep run
                       ${troupe_SOURCE_DIR}/examples/sweep_digits/${file}.yaml --trials 2)
 endforeach()
 
@@ -145,13 +145,13 @@ troupe_script_tests(Jobs jobs LABELS jobs TESTS Agents Chaos Commands Environmen
 troupe_script_tests(Jobs jobs LABELS jobs sweep TESTS Maintenance Policy)
 troupe_gtest_program(test_job_client FILES jobs/client_test.cpp DEPENDS troupe_jobs)
 troupe_test(Jobs.Client LABELS jobs NEEDS troupe test_job_client
-            COMMAND troupe run --local --cpus 2 $<TARGET_FILE:test_job_client>)
+            COMMAND troupe run --local --forget --cpus 2 $<TARGET_FILE:test_job_client>)
 troupe_script_tests(Jobs jobs LABELS jobs TESTS Affinity FullDisk Image Pip SlurmCommands SlurmScripts)
 troupe_test_needs(Jobs.Image worker_variables)
 troupe_script_tests(Jobs jobs LABELS jobs slow TIMEOUT ${chaos_limit} TESTS RealSlurm)
 troupe_gtest_program(test_job_spec FILES jobs/spec_test.cpp DEPENDS troupe_jobs)
 troupe_test(Jobs.Spec LABELS jobs NEEDS troupe test_job_spec
-            COMMAND ${with_programs} troupe run --local --cpus 2 $<TARGET_FILE:test_job_spec>)
+            COMMAND ${with_programs} troupe run --local --forget --cpus 2 $<TARGET_FILE:test_job_spec>)
 troupe_script_tests(Jobs jobs LABELS jobs TESTS Forward Listing Retention Sessions Use)
 troupe_test_needs(Jobs.Use fake_nvml)
 troupe_test_program(workflow_probe SOURCES jobs/workflow_probe.cpp DEPENDS troupe_workflow)
@@ -159,7 +159,7 @@ troupe_script_tests(Jobs jobs LABELS workflow jobs TESTS Workflow WorkflowApi Wo
 troupe_test_needs(Jobs.WorkflowApi snippet_workflow workflow_probe)
 # The measured shares follow the weights only while both sweeps submit their trials promptly.
 troupe_test(Examples.Queue LABELS jobs NEEDS troupe digits sweep_digits PROPERTIES RUN_SERIAL ON
-            COMMAND ${with_programs} troupe run --local --nodes 2 --cpus 4 ${test_python}
+            COMMAND ${with_programs} troupe run --local --forget --nodes 2 --cpus 4 ${test_python}
                     ${troupe_SOURCE_DIR}/examples/queue/share.py)
 
 # Autoscaling.

@@ -52,12 +52,12 @@ bool ask_head(Participant& participant, auto question, ActorId actor) {
 // Returns the last result of `look`, when nothing is pending or when there has been no progress for too long.
 PendingMessages wait_for_delivery(Participant& participant, std::chrono::milliseconds interval,
                                   const std::function<PendingMessages()>& look) {
-  std::pair<std::uint64_t, std::uint64_t> least{UINT64_MAX, UINT64_MAX};
+  std::pair<std::uint64_t, std::uint64_t> min_left{UINT64_MAX, UINT64_MAX};
   for (Clock::time_point limit;; std::this_thread::sleep_for(interval)) {
     PendingMessages pending = look();
     if (pending.is_settled()) return pending;
-    if (std::pair left{pending.calls, pending.bytes}; left < least) {
-      least = left;
+    if (std::pair left{pending.calls, pending.bytes}; left < min_left) {
+      min_left = left;
       limit = Clock::now() + kFlushTimeout;
     }
     if (Clock::now() < limit) continue;

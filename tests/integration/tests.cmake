@@ -47,5 +47,5 @@ troupe_gtests(test_integration_scenario integration EXTENDED TIMEOUT ${long_limi
 
 # A table of values that must arrive equal.
 troupe_test_program(values SOURCES integration/values/main.cpp DEPENDS troupe_actors)
-troupe_test(Values.BetweenProcesses LABELS actors NEEDS troupe values COMMAND troupe run --local --cpus 2 $<TARGET_FILE:values>)
+troupe_test(Values.BetweenProcesses LABELS actors NEEDS troupe values COMMAND troupe run --local --forget --cpus 2 $<TARGET_FILE:values>)
 troupe_test(Values.InOneProcess LABELS actors NEEDS values COMMAND values in_process)

@@ -5,6 +5,7 @@ import re
 import select
 import subprocess
 import sys
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Protocol
@@ -72,7 +73,11 @@ def run_ctest(
     command = ["ctest", "--test-dir", str(directory), "--output-on-failure", "--no-tests=error", *options]
     sys.stdout.flush()
     with (
-        subprocess.Popen(command, stdout=subprocess.PIPE, env=os.environ | variables) as ctest,
+        # A test's own cluster would otherwise start the developer's durable actors, and add to their kept files.
+        tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as home,
+        subprocess.Popen(
+            command, stdout=subprocess.PIPE, env=os.environ | {"TROUPE_HOME": home} | variables
+        ) as ctest,
         open(directory / "ctest.log", "wb") as log,
     ):
         assert ctest.stdout is not None
