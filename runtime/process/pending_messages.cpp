@@ -14,7 +14,7 @@ PendingMessages hand_over_calls(Lane& lane, const std::function<bool(ActorId)>& 
     if (cell->durable() != nullptr)
       pending.unsent.insert_range(cell->durable()->outbox().blocked_receivers());
   }
-  pending.drop_receivers_if(is_ignored);
+  pending.drop_receivers_if(std::cref(is_ignored));
   return pending;
 }
 

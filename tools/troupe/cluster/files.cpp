@@ -6,6 +6,7 @@
 
 #include "core/control/directory_transfer.h"
 #include "tools/client/table.h"
+#include "tools/client/views.h"
 #include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
 
