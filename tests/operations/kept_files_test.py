@@ -84,7 +84,7 @@ class Jobs(FilesCase):
         (self.work / "code").mkdir()
         script = "echo weights >model; sleep 600"
         self.troupe("job", "submit", "--upload-workdir", "--workdir", "code", "--", "sh", "-c", script)
-        wait_until(lambda: list(disk.glob("**/work/model")))
+        wait_until(lambda: list(disk.rglob("model")))
         self.env = operator
         self.troupe("down")
         self.assertEqual(len(list(self.directory.glob("home/kept/.users/alice/*/model"))), 1)
